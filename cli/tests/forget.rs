@@ -399,8 +399,9 @@ fn prune_says_how_to_free_the_rest() {
     sandbox.ok(&["init"]);
     sandbox.ok(&["export", "kept"]);
     fs::create_dir_all(sandbox.path("tree")).expect("creates");
-    let small = sandbox.ok(&["export", "tree", "-q"]);
-    sandbox.ok(&["forget", "--yes", "--all", &small]);
+    sandbox.ok(&["export", "tree", "-q"]);
+    sandbox.ok(&["export", "tree", "-q"]);
+    sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);
     let pruned = sandbox.run(&["prune"]).succeeded();
     assert_eq!(pruned.stdout, "0 B freed\n");
     let hint = "forgotten data, which can still be decrypted; `souverain prune --max-unused 0%` deletes it";

@@ -3,6 +3,7 @@
 mod agent;
 mod car;
 mod completions;
+mod defaults;
 mod dialects;
 mod drill;
 mod drill_verdicts;

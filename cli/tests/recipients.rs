@@ -68,7 +68,12 @@ fn removing_the_own_recipient_of_all_snapshots_is_refused() {
     sandbox.ok(&["import", "latest", "--into", "out"]);
     // The identity of the other recipient is available.
     let identity = other.home().join("identity.txt").display().to_string();
-    sandbox.ok(&[&remove[..], &["--identity", &identity]].concat());
+    let remove = [&remove[..], &["--identity", &identity]].concat();
+    sandbox
+        .run(&remove)
+        .exited(1, "first delete it from recipients.txt");
+    std::fs::write(sandbox.home().join("recipients.txt"), them).expect("writes");
+    sandbox.ok(&remove);
 }
 
 #[test]

@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use crate::Error;
 
 /// Codes of the warnings which say that a result lacks data, or keeps data that should be gone.
-const GAPS: [&str; 26] = [
+const GAPS: [&str; 28] = [
     "changed-file",
     "delivery-incomplete",
     "delivery-smaller",
@@ -33,6 +33,7 @@ const GAPS: [&str; 26] = [
     "more-warnings",
     "not-repaired",
     "open-database",
+    "peer-keeps-access",
     "permission-denied",
     "put-back-incomplete",
     "recipients-unchanged",
@@ -43,6 +44,7 @@ const GAPS: [&str; 26] = [
     "unowned-rows",
     "unreadable-file",
     "unreadable-snapshots",
+    "unused-beside-damage",
 ];
 
 /// Receiver of everything that a use case says while it works.

@@ -108,12 +108,20 @@ impl Sandbox {
     }
 
     /// Runs the program, which must succeed, and returns its standard output without the last newline.
+    #[track_caller]
     pub fn ok<S: AsRef<OsStr>>(&self, args: &[S]) -> String {
         self.run(args).succeeded().stdout.trim_end().to_owned()
     }
 
+    /// Does the same as [`Self::ok`] for a program that must end with exit code 4.
+    #[track_caller]
+    pub fn incomplete<S: AsRef<OsStr>>(&self, args: &[S]) -> String {
+        self.run(args).incomplete().stdout.trim_end().to_owned()
+    }
+
     /// Runs the program, which must succeed, and returns the objects that it prints. `args` must contain `--json`.
     #[must_use]
+    #[track_caller]
     pub fn objects<S: AsRef<OsStr>>(&self, args: &[S]) -> Vec<serde_json::Value> {
         self.run(args).succeeded().objects()
     }
@@ -200,12 +208,20 @@ impl CommandOutput {
     }
 
     /// Asserts that the exit code is 0.
+    #[track_caller]
     pub fn succeeded(self) -> Self {
         assert_eq!(self.code, Some(0), "{self:#?}");
         self
     }
 
+    /// Asserts that the exit code is 4: done, but incomplete.
+    #[track_caller]
+    pub fn incomplete(self) -> Self {
+        self.exited(4, "")
+    }
+
     /// Asserts the exit code, and that standard error contains `text`.
+    #[track_caller]
     pub fn exited(self, code: i32, text: &str) -> Self {
         assert_eq!(self.code, Some(code), "{self:#?}");
         self.assert_stderr_has(text);
@@ -218,6 +234,7 @@ impl CommandOutput {
     }
 
     /// Asserts that the program failed with this exit code, a hint, and an error that contains `text`.
+    #[track_caller]
     pub fn failed(self, code: i32, text: &str) -> Self {
         let lines: Vec<&str> = self.stderr.lines().collect();
         let has = |label: &str| lines.iter().any(|line| line.starts_with(label));

@@ -23,7 +23,7 @@ use crate::context::Context;
     after_help = "Commands accept these names of snapshots in this home:\n  \
     bafybei…       the CID, or at least its first 8 characters; `bafybei` can be left out\n  \
     TAG            the newest snapshot with this tag\n  \
-    latest         the newest snapshot, which is the last one in the list\n  \
+    latest         the newest snapshot, except one that undoes a put-back\n  \
     latest:SOURCE  the newest snapshot of a source, given by its name or location\n  \
     latest~2       the second snapshot before the newest; also latest:SOURCE~2"
 )]

@@ -70,7 +70,7 @@ fn transaction_outlasts_an_export_of_its_files_under_any_name() {
         drop((files, second));
 
         let writer = sqlite3(&path).arg(DELETE).output().expect("runs");
-        assert_eq!(writer.status.success(), mode == "WAL", "{writer:?}");
+        assert!(writer.status.success(), "{writer:?}");
         assert_eq!(count_rows(&mut *reader).expect("reads"), 1000, "{mode}");
         drop(reader);
         assert!(

@@ -145,6 +145,7 @@ codes! {
     SeveralPersons = "several-persons",
     /// The person has rows in several tenants, and the request names none.
     SeveralTenants = "several-tenants",
+    /// An erasure would leave a tenant without an owner or administrator.
     LastOwner = "last-owner",
     /// A log has signed two different histories.
     LogForked = "log-forked",

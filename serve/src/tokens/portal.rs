@@ -121,6 +121,7 @@ pub(crate) fn authenticate(
     stage: Stage,
 ) -> Result<Token> {
     let mut token = stage.find(service.database.read(), secret)?;
+    super::restored::refuse_held(service, &token).map_err(|_| expired())?;
     if stage == Stage::Session {
         token.scopes.insert(Scope::Admin);
     }

@@ -9,6 +9,7 @@ mod converted_expressions;
 mod converted_keys;
 mod converted_migration;
 mod converted_schemas;
+mod defaults;
 mod deployments;
 mod encodings;
 mod failures;

@@ -5,8 +5,8 @@ use std::{fs, time::Instant};
 use operations::Error;
 
 use super::{
-    short::{json, sum},
-    stage::Stage,
+    short::{json, objects, sum},
+    stage::{Stage, shown},
 };
 
 pub(super) const OPERATOR: [&str; 2] = ["--home", "saas/home"];
@@ -83,20 +83,20 @@ pub(super) fn audit(stage: &mut Stage<'_>) -> Result<(), Error> {
     let key = as_operator(stage, &["log", "vkey", "--all-tenants"])?;
     stage.abbreviate(key.trim(), "$ROUNDS_KEY");
     as_operator(stage, &["log", "bundle", "all.car", "--all-tenants"])?;
-    let mut report = json(
-        stage,
-        &[
-            "--home",
-            "nowhere",
-            "log",
-            "deliveries",
-            "all.car",
-            "--vkey",
-            key.trim(),
-            "--html",
-            "deliveries.html",
-        ],
-    )?;
+    let (key, page) = (key.trim(), "deliveries.html");
+    let args = [
+        "--home",
+        "nowhere",
+        "log",
+        "deliveries",
+        "all.car",
+        "--vkey",
+        key,
+        "--html",
+        page,
+    ];
+    let command = stage.command(&[&args[..], &["--json"]].concat());
+    let mut report = objects(&stage.run_failing(&shown(&args), command)?)?;
     report.retain(|one| one["type"] == "deliveries");
     let [confirmed, missing, unconfirmed] =
         ["confirmed", "missing", "unconfirmed"].map(|state| sum(&report, state));

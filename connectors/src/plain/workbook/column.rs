@@ -81,16 +81,9 @@ impl Column {
             Stored::Null | Stored::Boolean(_) => None,
         });
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
-        let with_point = || texts.iter().filter(|text| text.contains('.'));
-        let has_points = with_point().next().is_some();
-        self.kind = match self.kind {
-            Kind::Unknown if has_points && with_point().all(|text| may_be_grouped(text)) => {
-                Kind::Plain
-            }
-            Kind::Unknown => guess(&texts, true),
-            Kind::Loose => guess(&texts, has_points),
-            kind => kind,
-        };
+        if matches!(self.kind, Kind::Unknown | Kind::Loose) {
+            self.kind = guess(&texts, self.kind);
+        }
         if self.kind == Kind::Date && texts.iter().any(|text| text.contains(':')) {
             self.width = TIMESTAMP_WIDTH;
         }
@@ -115,7 +108,13 @@ impl Column {
 }
 
 /// Returns the kind that all texts have. One postcode with a leading zero thus keeps all postcodes text.
-fn guess(texts: &[&str], may_be_numbers: bool) -> Kind {
+fn guess(texts: &[&str], declared: Kind) -> Kind {
+    let with_point = || texts.iter().filter(|text| text.contains('.'));
+    let may_be_numbers = match with_point().next() {
+        // An application that keeps whole numbers as text means codes.
+        None => declared == Kind::Unknown,
+        Some(_) => declared == Kind::Loose || !with_point().all(|text| may_be_grouped(text)),
+    };
     if texts.is_empty() {
         Kind::Plain
     } else if may_be_numbers && texts.iter().all(|text| written_number(text).is_some()) {
@@ -155,7 +154,10 @@ mod tests {
             (&["01/02/2024"], Kind::Plain),
             (&[], Kind::Plain),
         ] {
-            assert_eq!(guess(texts, true), kind, "{texts:?}");
+            assert_eq!(guess(texts, Kind::Unknown), kind, "{texts:?}");
         }
+        assert_eq!(guess(&["657141.72", "3"], Kind::Loose), Kind::Number);
+        assert_eq!(guess(&["2024-02-29"], Kind::Loose), Kind::Date);
+        assert_eq!(guess(&["75001"], Kind::Loose), Kind::Plain);
     }
 }

@@ -165,11 +165,10 @@ fn fewer_recipients_begin_an_epoch_that_the_removed_cannot_open() {
     let second = node.portable(&[&me], Some(&me));
     assert_eq!(second.epoch.number, 2);
     assert_ne!(second.recipient, first.recipient);
-    assert_eq!(numbers(&second), [2, 1]);
+    assert_eq!(numbers(&second), [2]);
     assert!(you.opens(bytes(&second)).is_none());
     let opened = me.opens(bytes(&second)).expect("opens");
-    let older = opened.identity(first.epoch).expect("older identity");
-    assert_eq!(older.to_public(), first.recipient);
+    assert!(opened.identity(first.epoch).is_none());
 }
 
 #[test]
@@ -372,7 +371,7 @@ fn adding_a_recipient_to_a_snapshot_ends_the_epoch_for_others() {
     assert_eq!(listed.known.map(|known| known.len()), Some(2));
     // `you` must not be able to open data that is sealed only to `me` from now on.
     let second = node.portable(&[&me], Some(&me));
-    assert_eq!(numbers(&second), [2, 1]);
+    assert_eq!(numbers(&second), [2]);
     assert!(you.opens(bytes(&second)).is_none());
 }
 
@@ -400,7 +399,7 @@ fn removing_a_recipient_ends_the_epoch() {
     let node = node.restart();
     // A new epoch begins even if the export has the same recipients as before.
     let second = node.portable(&[&me, &you], Some(&me));
-    assert_eq!(numbers(&second), [2, 1]);
+    assert_eq!(numbers(&second), [2]);
 }
 
 #[test]

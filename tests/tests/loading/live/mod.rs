@@ -1,6 +1,7 @@
 //! Databases that follow snapshots, judged by what the stock clients read. Subscriptions have their own tests.
 
 mod random;
+mod stable;
 mod tenant;
 mod values;
 

@@ -1,0 +1,187 @@
+//! Erased means erased.
+
+use std::fs;
+
+use super::App;
+
+const USERS: &str = "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, name TEXT, photo TEXT);
+    INSERT INTO users VALUES (7, 'alice@example.org', 'Alice Old', 'a.jpg'), (8, 'bob@example.org', 'Bob', 'b.jpg');
+    CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users, body TEXT);
+    INSERT INTO notes VALUES (1, 7, 'alicesecret is pregnant'), (2, 8, 'hello world');";
+const ERASE: &str = "subject erase users.id=7 --yes";
+
+fn mapped(more: &str, options: &str) -> App {
+    let app = App::new(&format!("{USERS} {more}"));
+    app.ok(format!("subject map sqlite:app.db {options}").trim());
+    app
+}
+
+#[test]
+fn others_keep_their_rowids() {
+    let app = mapped(
+        "CREATE TABLE docs (user_id INT NOT NULL REFERENCES users, title TEXT); INSERT INTO docs VALUES (7, 'hers'), (8, 'his');",
+        "",
+    );
+    let schema = app.sql(".schema");
+    app.ok(ERASE);
+    assert_eq!(app.sql("SELECT rowid, title FROM docs"), "2|his");
+    assert_eq!(app.sql(".schema"), schema);
+}
+
+#[test]
+fn a_restore_names_and_leaves_out_rows_in_doubt() {
+    let app = mapped("", "");
+    app.ok("export sqlite:app.db");
+    app.sql(
+        "UPDATE users SET email = 'new@example.org', name = 'Alice New', photo = NULL WHERE id = 7",
+    );
+    app.ok(ERASE);
+    for option in [" --dry-run", ""] {
+        app.run(&format!("import latest --into sqlite:back.db{option}"))
+            .exited(4, "1 (id=7)");
+    }
+    assert_eq!(
+        app.query("back.db", "SELECT id FROM users; SELECT id FROM notes"),
+        "8\n2"
+    );
+}
+
+#[test]
+fn files_that_only_erased_rows_name_stay_out_of_all_restores() {
+    let app = mapped(
+        "UPDATE users SET photo = 'same.jpg' WHERE id = 8; INSERT INTO users VALUES (9, 'cy@example.org', 'Cy', 'same.jpg');",
+        "",
+    );
+    for path in ["7/scan.pdf", "8/scan.pdf", "a.jpg", "same.jpg"] {
+        app.0.write(&format!("up/{path}"), path);
+    }
+    let alone = app.ok("export up");
+    app.ok("export sqlite:app.db up");
+    // The application replaces her photo after the snapshot.
+    fs::rename(app.0.path("up/a.jpg"), app.0.path("up/new.jpg")).expect("renames");
+    app.sql("UPDATE users SET photo = 'new.jpg' WHERE id = 7");
+    for id in [7, 9] {
+        app.ok(&format!("subject erase users.id={id} --files up/{{users.id}}/** --files up/{{users.photo}} --yes"));
+    }
+
+    app.run("import latest --into back")
+        .exited(0, "leave out 2 files");
+    assert_eq!(app.files("back/up"), ["8/scan.pdf", "same.jpg"]);
+    assert!(!app.0.path("back/up/7").exists());
+    app.ok("import latest --source up --into part");
+    assert_eq!(app.files("part"), ["8/scan.pdf", "same.jpg"]);
+    assert_eq!(app.ok("dump latest up/8/scan.pdf"), "8/scan.pdf");
+    app.run("dump latest up/7/scan.pdf").failed(1, "scan.pdf");
+    app.ok("drill latest");
+    app.run(&format!("import {alone} --into alone"))
+        .exited(4, "up/7");
+    assert!(!app.0.path("alone/7").exists());
+}
+
+#[test]
+fn the_uploads_in_the_map_of_the_home_are_erased() {
+    let app = App::new(USERS);
+    let map = app.ok("--quiet subject map sqlite:app.db");
+    let pattern = app.0.path("up/{users.photo}");
+    app.0.write(
+        &map,
+        format!("uploads = ['{}']\n{}", pattern.display(), app.0.read(&map)),
+    );
+    app.0.write("up/a.jpg", "hers");
+    app.0.write("up/b.jpg", "his");
+    app.ok(ERASE);
+    assert_eq!(app.files("up"), ["b.jpg"]);
+}
+
+#[test]
+fn search_indexes_lose_her_words_in_the_source_and_in_restores() {
+    let triggers = "CREATE TRIGGER gone AFTER DELETE ON notes BEGIN DELETE FROM search WHERE rowid = old.id; END;";
+    for (index, triggers) in [
+        ("fts5(body)", triggers),
+        ("fts5(body)", ""),
+        ("fts4(body)", ""),
+        ("fts5(body, content = notes, content_rowid = id)", ""),
+    ] {
+        let sql = format!(
+            "CREATE VIRTUAL TABLE search USING {index}; INSERT INTO search (rowid, body) SELECT id, body FROM notes; {triggers}"
+        );
+        let app = mapped(&sql, "--not-personal search");
+        app.ok("export sqlite:app.db");
+        app.ok(ERASE);
+        app.ok("import latest --into sqlite:back.db");
+        for file in ["app.db", "back.db"] {
+            let bytes = fs::read(app.0.path(file)).expect("reads");
+            assert!(
+                !String::from_utf8_lossy(&bytes).contains("alicesecret"),
+                "{index} in {file}"
+            );
+            let found = "SELECT rowid FROM search WHERE search MATCH 'pregnant OR hello'";
+            assert_eq!(app.query(file, found), "2", "{index} in {file}");
+        }
+        app.ok("drill latest");
+    }
+}
+
+#[test]
+fn a_recovery_from_a_holder_knows_the_erasures() {
+    let app = mapped("", "");
+    fs::create_dir(app.0.path("disk")).expect("creates");
+    app.ok("copy add disk ./disk");
+    let cid = app.ok("export sqlite:app.db");
+    app.ok(&format!("copy {cid} --to disk"));
+    app.ok(ERASE);
+    let key = app.0.home().join("identity.txt");
+    app.ok(&format!(
+        "--home new recover {cid} --from ./disk -i {} --into sqlite:back.db",
+        key.display()
+    ));
+    assert_eq!(app.query("back.db", "SELECT id FROM users"), "8");
+
+    // A home that has gone back gets them from its holder, and does not overwrite them.
+    fs::remove_file(app.0.home().join("subjects/erasures.txt")).expect("removes");
+    app.ok(&format!("copy {cid} --to disk"));
+    assert_eq!(app.ok("subject erasures"), "erasures: 1");
+}
+
+#[test]
+fn a_car_file_has_only_the_erasures_of_its_rows() {
+    let app = mapped("", "");
+    let (key, own) = (app.stranger("other"), app.0.home().join("recipients.txt"));
+    let cid = app.ok(&format!(
+        "export sqlite:app.db --to {key} --to {}",
+        own.display()
+    ));
+    app.sql("INSERT INTO users VALUES (9, 'cy@example.org', 'Cy', NULL)");
+    app.ok(ERASE);
+    app.ok("subject erase cy@example.org --yes");
+    app.ok(&format!("car export {cid} old.car"));
+    let file = fs::read(app.0.path("old.car")).expect("reads");
+    assert_eq!(
+        String::from_utf8_lossy(&file).matches("\nerasure ").count(),
+        1
+    );
+    app.ok("--home other import old.car --into sqlite:back.db");
+    assert_eq!(app.query("back.db", "SELECT id FROM users"), "8");
+    app.ok("--home other verify old.car");
+    app.run("--home other car import old.car")
+        .exited(0, "--erasures old.car");
+    let rows = app.ok(&format!("--home other dump {cid} users --erasures old.car"));
+    assert!(rows.contains("bob@") && !rows.contains("alice@"), "{rows}");
+}
+
+#[test]
+fn the_last_owner_goes_only_with_consent() {
+    let app = App::new(
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1);
+        CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, role TEXT);
+        INSERT INTO users VALUES (7, 1, 'alice@example.org', 'owner'), (8, 1, 'bob@example.org', 'member');",
+    );
+    app.ok("subject map sqlite:app.db");
+    for option in ["--dry-run", "--yes"] {
+        app.run(&format!("subject erase users.id=7 {option}"))
+            .exited(1, "--allow-ownerless");
+    }
+    assert_eq!(app.sql("SELECT count(*) FROM users"), "2");
+    app.ok(&format!("{ERASE} --allow-ownerless"));
+    assert_eq!(app.sql("SELECT id FROM users"), "8");
+}

@@ -1,0 +1,68 @@
+//! Exit code 0 means complete.
+
+use super::App;
+
+#[test]
+fn an_erasure_that_leaves_data_gives_4_also_in_a_dry_run() {
+    let app = App::new(
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (7, 'alice@example.org')",
+    );
+    app.ok("subject map sqlite:app.db");
+    app.sql("CREATE TABLE letters (email TEXT); INSERT INTO letters VALUES ('alice@example.org')");
+    for option in ["--dry-run", "--yes"] {
+        app.run(&format!("subject erase alice@example.org {option}"))
+            .exited(4, "letters");
+    }
+}
+
+fn server(plan: &str) -> App {
+    let app =
+        App::new("CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)");
+    let key = app.stranger("node");
+    app.ok(&format!(
+        "tenant add acme --id 1 --to {key} --tenants tenants"
+    ));
+    app.ok(&format!(
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --tenants tenants{plan}"
+    ));
+    app
+}
+
+#[test]
+fn the_audit_of_a_service_that_has_stopped_fails() {
+    let app = server("");
+    app.ok("run nightly");
+    for (bundle, name) in [
+        ("log bundle FILE --all-tenants", "all"),
+        ("--home tenants/acme log bundle FILE", "one"),
+    ] {
+        app.ok(&bundle.replace("FILE", &format!("{name}-old.car")));
+        app.run_at("+30d", &bundle.replace("FILE", &format!("{name}.car")))
+            .succeeded();
+        let audit = |time, rest: &str| {
+            app.run_at(time, &format!("--home nobody log deliveries {name}{rest}"))
+        };
+        audit("+30d", ".car").exited(1, "29 periods are missing");
+        audit("+30d", ".car --since now").succeeded();
+        audit("+0d", "-old.car").succeeded();
+        let old = audit("+30d", "-old.car").exited(4, "--until");
+        assert!(old.stdout.contains("0 missing"), "{}", old.stdout);
+        audit("+30d", "-old.car --until 2020-01-01").succeeded();
+        audit("+30d", "-old.car --until now").exited(1, "29 periods are missing");
+    }
+}
+
+#[test]
+fn frequent_rounds_name_the_remedy_for_a_locked_database() {
+    let app = server("");
+    let add = |name| {
+        app.run(&format!(
+            "plan add {name} sqlite:app.db --each-tenant tenants.id --tenants tenants --every 1m"
+        ))
+    };
+    add("first").exited(0, "journal_mode=WAL");
+    app.ok("run first");
+    assert_eq!(app.sql("PRAGMA journal_mode"), "delete");
+    app.sql("PRAGMA journal_mode = WAL");
+    assert!(!add("second").succeeded().stderr.contains("WAL"));
+}

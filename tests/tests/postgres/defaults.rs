@@ -1,0 +1,72 @@
+//! Safe defaults that need a database server.
+
+use std::{thread, time::Duration};
+
+use souverain_tests::program::Sandbox;
+
+use super::{SERVER, exported, import_latest};
+use crate::engines::Engine;
+
+#[test]
+fn large_objects_of_an_erased_person_leave_the_source_and_restores() {
+    let (sandbox, source, target) = exported(
+        "erased_objects",
+        "CREATE TABLE users (id int PRIMARY KEY, email text, scan oid, logo oid);
+        INSERT INTO users VALUES (7, 'alice@example.org', lo_from_bytea(101, 'hers'), lo_from_bytea(102, 'shared')),
+            (8, 'bob@example.org', lo_from_bytea(103, 'his'), 102)",
+    );
+    sandbox.ok(&["subject", "map", &source]);
+    sandbox.ok(&["subject", "erase", "alice@example.org", "--yes"]);
+    import_latest(&sandbox, &target, &[]).succeeded();
+    for url in [source, target] {
+        let left = "SELECT string_agg(encode(lo_get(oid), 'escape'), ' ' ORDER BY oid) FROM pg_largeobject_metadata";
+        assert_eq!(SERVER.psql(&url, left).trim(), "shared his");
+    }
+}
+
+#[test]
+fn a_conversion_drops_a_unique_rule_only_with_consent() {
+    let (sandbox, target) = (Sandbox::new(), SERVER.create_database("lost_rule"));
+    sandbox.sqlite("app.db", "CREATE TABLE bookings (room INT, at TEXT); CREATE UNIQUE INDEX once ON bookings (room, date(at))");
+    sandbox.ok(&["export", "sqlite:app.db"]);
+    for options in [&["--dry-run"][..], &[]] {
+        import_latest(&sandbox, &target, options).exited(1, "--allow-loss rules");
+    }
+    import_latest(&sandbox, &target, &["--allow-loss", "rules"]).succeeded();
+}
+
+#[test]
+fn the_server_limits_a_silent_reader_and_a_healthy_one_is_never_silent() {
+    let sandbox = Sandbox::new();
+    let engines = [
+        (
+            Engine::Postgres,
+            "current_setting('idle_in_transaction_session_timeout') = '1min'",
+            "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND state = 'idle in transaction' AND state_change > xact_start + '3s'",
+        ),
+        (
+            Engine::Mariadb,
+            "@@wait_timeout = 60 AND @@net_write_timeout = 60",
+            "SELECT count(*) FROM information_schema.processlist WHERE db = database() AND command = 'Sleep' AND time < 8",
+        ),
+    ];
+    let mut readers = engines.map(|(engine, limit, is_alive)| {
+        let database = engine.create(&sandbox, "CREATE TABLE t (n int); INSERT INTO t VALUES (1)");
+        (
+            connectors::open_database(database.url.as_ref()).expect("opens"),
+            database,
+            limit,
+            is_alive,
+        )
+    });
+    thread::sleep(Duration::from_secs(12));
+    for (reader, database, limit, is_alive) in &mut readers {
+        assert_eq!(database.query(is_alive).trim(), "1", "{is_alive}");
+        let mut results = Vec::new();
+        let evaluated = reader.evaluate(0, limit, &mut |result| results.push(result));
+        evaluated
+            .expect("the engine evaluates")
+            .expect("the session is intact");
+        assert_eq!(results, [true], "{limit}");
+    }
+}
