@@ -19,6 +19,7 @@ pub mod files;
 mod input;
 pub mod json;
 pub mod jsonb;
+mod large_objects;
 pub mod leak;
 pub mod map;
 mod model;

@@ -36,7 +36,7 @@ use snapshot::{
 use tables::{
     database::{Database, Description},
     rows::TableDescription,
-    schema::{Column, Schema},
+    schema::Schema,
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
@@ -59,6 +59,7 @@ use self::{
 use crate::{
     PrivacyError,
     input::{Input, Row},
+    large_objects::{add_large_objects, holds_large_object},
     output::Output,
     subject::{DeliveredPersons, PersonColumns, TenantName},
     subset::{OwnerCount, Request, Seed, Subset, TableCount, Tenant, settled::Extent},
@@ -424,23 +425,6 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
         .chain(warnings.iter().cloned())
         .filter(|warning| !omission::is_record(warning))
         .collect()
-}
-
-pub(crate) fn holds_large_object(column: &Column) -> bool {
-    column.domain.can_name_large_objects()
-}
-
-/// Adds the ids of the large objects that a value names.
-pub(crate) fn add_large_objects(
-    row: Row<'_>,
-    column: usize,
-    ids: &mut BTreeSet<u32>,
-) -> Result<(), PrivacyError> {
-    if let Some(value) = row.value(column)? {
-        let parts = value.text.split(['{', ',', '}']);
-        ids.extend(parts.filter_map(|id| id.parse::<u32>().ok()));
-    }
-    Ok(())
 }
 
 impl Source for TenantSource<'_> {

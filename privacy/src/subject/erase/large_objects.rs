@@ -8,7 +8,7 @@ use super::outcome::Edits;
 use crate::{
     PrivacyError,
     input::Input,
-    tenant::{add_large_objects, holds_large_object},
+    large_objects::{add_large_objects, holds_large_object},
 };
 
 pub(super) fn released(

@@ -23,9 +23,10 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
+    large_objects::holds_large_object,
     sort::random_key,
     subset::{Request, columns::is_unique, settled::Settled},
-    tenant::{BrokenKeys, EachTenant, holds_large_object},
+    tenant::{BrokenKeys, EachTenant},
 };
 
 /// Age at which the filter is built again, without the keys of deleted and moved rows.

@@ -17,6 +17,7 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
+    large_objects::{add_large_objects, holds_large_object},
     map::Role,
     model::Model,
     subset::{
@@ -24,10 +25,7 @@ use crate::{
         paths::Path,
         settled::{Extent, Settled},
     },
-    tenant::{
-        BrokenKeys, add_large_objects, analysis::Analysis, holds_large_object, lookup,
-        source_warnings,
-    },
+    tenant::{BrokenKeys, analysis::Analysis, lookup, source_warnings},
 };
 
 /// Number of tenants for which the indexes are tried even if they are all that are hosted. The database can have many more.

@@ -13,7 +13,7 @@ use super::{
     spellings::Spelling,
     wanted::{Mode, Origin, Wanted},
 };
-use crate::{PrivacyError, subset::paths::Path, tenant::holds_large_object};
+use crate::{PrivacyError, large_objects::holds_large_object, subset::paths::Path};
 
 /// Unique values that rows outside the tenant have.
 #[derive(Default)]

@@ -16,15 +16,13 @@ use super::{Context, Sum, Sums, common, lent::LentColumns, versions::VersionRead
 use crate::{
     PrivacyError,
     input::{Input, stop_if_asked},
+    large_objects::holds_large_object,
     map::{ReferenceKind, Role},
     model::TableKind,
     subset::{keys::KeyReader, paths::Path, settled::Settled},
-    tenant::{
-        division::{
-            Pass,
-            excerpts::{Claim, Excerpts},
-        },
-        holds_large_object,
+    tenant::division::{
+        Pass,
+        excerpts::{Claim, Excerpts},
     },
 };
 

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use crate::{
     PrivacyError,
     input::{Input, Row, stop_if_asked},
-    tenant::holds_large_object,
+    large_objects::holds_large_object,
 };
 
 pub(super) struct VersionReader<'a> {
