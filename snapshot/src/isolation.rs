@@ -1,6 +1,8 @@
 //! Copies a snapshot and encrypts it with keys of its own, so that a new recipient can read nothing else: neither other
 //! snapshots, nor deleted data in segments that the snapshot uses only in part.
 
+use std::ops::Range;
+
 use cid::Cid;
 use protocol::{
     block::{Block, digest_of},
@@ -149,10 +151,11 @@ fn write(
 /// Content of a stream, which determines where it can be divided.
 #[derive(Clone, Copy)]
 enum Content<'a> {
-    Tree,
+    /// An archive or its index, with the places of the erased entries in that archive.
+    Tree(&'a [Range<u64>]),
+    PathIndex(&'a [Range<u64>]),
     /// Statements or rows, with the erased ones among them.
     Sql(Option<&'a RowChanges>),
-    PathIndex,
 }
 
 /// Writes the segments and lists of a copy.
@@ -173,17 +176,28 @@ impl Copier<'_> {
     ) -> Result<Manifest, RecipientsError> {
         let (mut manifest, identities) = (original.manifest.clone(), &original.identities);
         for stream in &mut manifest.streams {
+            let erased = original.erased_entries(stream);
+            let mut meta = original.restored_meta(stream).into_owned();
+            if !erased.is_empty() {
+                let key = original.manifest.content_key();
+                meta.content = format1::content_hash(self.store, original, stream, &key, progress)?;
+                meta.bytes -= erased
+                    .iter()
+                    .map(|range| range.end - range.start)
+                    .sum::<u64>();
+            }
             if let Some(index) = stream.path_index() {
-                stream.index = self.stream(&index, Content::PathIndex, identities, progress)?;
+                stream.index =
+                    self.stream(&index, Content::PathIndex(erased), identities, progress)?;
             }
             let content = match stream.meta.kind {
-                StreamKind::Tree => Content::Tree,
+                StreamKind::Tree => Content::Tree(erased),
                 StreamKind::Before | StreamKind::Table | StreamKind::After => {
                     Content::Sql(original.changes(stream))
                 }
             };
             stream.lists = self.stream(stream, content, identities, progress)?;
-            stream.meta = original.restored_meta(stream).into_owned();
+            stream.meta = meta;
         }
         Ok(manifest)
     }
@@ -213,18 +227,46 @@ impl Copier<'_> {
         content: Content<'_>,
     ) -> Result<Vec<ListRef>, RecipientsError> {
         let boundary = match content {
-            Content::Tree => Boundary::Byte,
-            Content::Sql(_) | Content::PathIndex => Boundary::Row,
+            Content::Tree(_) => Boundary::Byte,
+            Content::Sql(_) | Content::PathIndex(_) => Boundary::Row,
         };
         let (mut builder, mut lists) = (ListBuilder::default(), Vec::new());
         let mut buffer = Vec::new();
-        let mut line = Vec::new();
+        let (mut line, mut offset) = (Vec::new(), 0);
         loop {
             let is_last = match parts.next_item()? {
                 Some(Item::Data { bytes, .. }) => {
                     match content {
                         Content::Sql(Some(erased)) => erased.apply(&bytes, &mut line, &mut buffer),
-                        _ => buffer.extend_from_slice(&bytes),
+                        Content::Sql(None) => buffer.extend_from_slice(&bytes),
+                        Content::Tree(erased) => {
+                            let (start, mut rest) = (offset, &bytes[..]);
+                            offset += bytes.len() as u64;
+                            let first = erased.partition_point(|range| range.end <= start);
+                            for range in erased[first..]
+                                .iter()
+                                .take_while(|range| range.start < offset)
+                            {
+                                let from_end = |place: u64| offset.saturating_sub(place) as usize;
+                                buffer.extend_from_slice(
+                                    &rest[..rest.len().saturating_sub(from_end(range.start))],
+                                );
+                                rest = &rest[rest.len() - from_end(range.end)..];
+                            }
+                            buffer.extend_from_slice(rest);
+                        }
+                        // Each part of an index has whole lines.
+                        Content::PathIndex(erased) => {
+                            for entry in bytes.split_inclusive(|byte| *byte == b'\n') {
+                                if erased
+                                    .binary_search_by_key(&offset, |range| range.start)
+                                    .is_err()
+                                {
+                                    buffer.extend_from_slice(entry);
+                                }
+                                offset += covers(entry)?;
+                            }
+                        }
                     }
                     false
                 }
@@ -239,8 +281,8 @@ impl Copier<'_> {
             while rest.len() >= CHUNK_SIZE_MAX || (is_last && !rest.is_empty()) {
                 let (chunk, after) = rest.split_at(self.chunker.first_len(rest, boundary));
                 let covers = match content {
-                    Content::PathIndex => covers(chunk)?,
-                    Content::Tree | Content::Sql(_) => 0,
+                    Content::PathIndex(_) => covers(chunk)?,
+                    Content::Tree(_) | Content::Sql(_) => 0,
                 };
                 let extent = Extent {
                     covers,

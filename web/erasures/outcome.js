@@ -141,7 +141,8 @@ export class Outcome {
     const search = { database, rules: this.#resolve(database, map).rules, tenants: new Tenants() };
     const { confirmed, similar } = await recognise(search, person);
     const { own, graph } = await find(search, Object.assign(new Person(), { rows: confirmed.rows }));
-    return this.#doubt('doubt-database', similar).filter((row) => own.has(graph.number(row)));
+    // A tenant gets entries for the earlier names of its database.
+    return this.#doubt('doubt-database', similar).filter((row) => !this.isPartial && own.has(graph.number(row)));
   }
 
   /**

@@ -19,7 +19,7 @@ import { Person, evidenceOf, keyOf, matchingIdentifiers, tellingColumns } from '
 export async function recognise({ database, rules, tenants }, erased) {
   const confirmed = new Person();
   /** @type {Located[]} */
-  const similar = [];
+  let similar = [];
   // Identifiers of rows that the erased persons had at this time, and of rows that seem to be those of others.
   const [held, contradicted] = /** @type {Set<bigint>[]} */ ([new Set(), new Set()]);
   for (const [table, rule] of rules.byTable) {
@@ -29,6 +29,10 @@ export async function recognise({ database, rules, tenants }, erased) {
     const telling = tellingColumns(table).filter((column) => !rule.identifiers.includes(column));
     // Such a key says nothing that the identifier does not say.
     const isNaturalKey = table.primary.length === 0 || table.primary.some((column) => rule.identifiers.includes(column));
+    /** @type {Map<number, KnownRow | undefined>} rows that only have a key, with its erased row */
+    const keyed = new Map();
+    /** @type {Set<bigint>} */
+    const heldHere = new Set();
     await database.scan(table, (row) => {
       const [key, identifiers] = [known.size > 0 ? keyOf(row) : 0n, matchingIdentifiers(row, rule.identifiers)];
       const named = identifiers.filter((digest) => erased.identifiers.has(digest));
@@ -39,13 +43,18 @@ export async function recognise({ database, rules, tenants }, erased) {
       const holders = [...known.values()].filter((one) => overlaps(named, one.identifiers));
       if (byKey && isSameHolder(row, byKey, identifiers, values)) {
         confirmed.addRow(table.name, key);
-        addAll(held, named);
+        addAll(heldHere, named);
+      } else if (named.length === 0) {
+        keyed.set(row.position, known.get(key));
       } else if (holders.length > 0) {
-        addAll(holders.some((one) => agreement(one, values) >= Number(!isNaturalKey)) ? held : confirmed.disputed, named);
+        addAll(holders.some((one) => agreement(one, values) >= Number(!isNaturalKey)) ? heldHere : confirmed.disputed, named);
       } else if (rule.via.length === 0 && differsFromOtherTables(erased, named, values)) {
         addAll(contradicted, named);
       }
     });
+    // She had another key then.
+    similar = similar.filter((row) => row.table !== table || rule.via.length > 0 || !overlaps([...keyed.get(row.position)?.identifiers ?? []], heldHere));
+    addAll(held, heldHere);
   }
   addAll(confirmed.disputed, [...contradicted].filter((digest) => !held.has(digest)));
   confirmed.extend(Object.assign(new Person(), erased, { rows: new Map() }));

@@ -39,23 +39,24 @@ impl TextIndex {
 
     /// Builds an index again that erasures have emptied. Returns a warning if that is impossible.
     pub(super) fn restore(&self, connection: &Connection) -> Option<String> {
-        let (ending, condition) = if self.is_fts5 {
-            ("data", "id = 1")
-        } else {
-            ("segdir", "1")
+        let has_rows = |ending: &str, condition: &str| {
+            let part = quoted(&format!("{}_{ending}", self.name));
+            let sql = format!("SELECT EXISTS (SELECT 1 FROM main.{part} WHERE {condition})");
+            connection.query_row(&sql, [], |row| row.get::<_, bool>(0))
         };
-        let part = quoted(&format!("{}_{ending}", self.name));
-        let sql = format!("SELECT NOT EXISTS (SELECT 1 FROM main.{part} WHERE {condition})");
-        if !connection
-            .query_row(&sql, [], |row| row.get::<_, bool>(0))
-            .ok()?
-        {
+        let is_emptied = if self.is_fts5 {
+            !has_rows("data", "id = 1").ok()?
+        } else {
+            !has_rows("segdir", "1").ok()? && has_rows("content", "1").unwrap_or(true)
+        };
+        if !is_emptied {
             return None;
         }
-        let cause = self
-            .run(connection, "rebuild")
-            .err()
-            .filter(|_| self.is_fts5)?;
+        // The import has written the table into the schema, where SQLite does not see it yet.
+        let rebuild = connection
+            .execute_batch("PRAGMA writable_schema=RESET")
+            .and_then(|()| self.run(connection, "rebuild"));
+        let cause = rebuild.err().filter(|_| self.is_fts5)?;
         // This makes an index without content usable again.
         let _ = self.run(connection, "delete-all");
         Some(format!(

@@ -192,11 +192,18 @@ pub(crate) fn report_streams(
     ))
 }
 
-/// Reports what plain files lack, or show in another way.
+/// Reports what a target lacks, or what plain files show in another way.
 pub(super) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
     warn_of_cautions(session, &source.cautions);
     let mut gaps = source.gaps.iter();
-    gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
+    let is_database = connectors::engine_of(source.target.as_ref())
+        .is_some_and(|engine| connectors::may_have_erasures(&engine));
+    let code = if is_database {
+        "left-out"
+    } else {
+        "missing-columns"
+    };
+    gaps.try_for_each(|gap| session.warn(code, Printable(gap)))
 }
 
 /// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.

@@ -60,7 +60,8 @@ pub(super) fn map_for(
         }
         map = proposed;
     }
-    map.uploads = uploads.iter().map(|one| one.as_str().to_owned()).collect();
+    let patterns = uploads.iter().chain(&options.tenant.files);
+    map.uploads = patterns.map(|one| one.as_str().to_owned()).collect();
     Ok(Some(map))
 }
 

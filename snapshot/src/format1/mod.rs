@@ -184,7 +184,7 @@ fn derive(
     })
 }
 
-/// The hash lacks the `erased` entries.
+/// The result lacks the `erased` entries.
 fn index_tree(
     archive: &mut impl BufRead,
     tree: &Stream,
@@ -194,16 +194,19 @@ fn index_tree(
     let (mut index, mut hash) = (DerivedIndex::default(), ContentHash::default());
     let (mut archive, mut offset) = (ArchiveReader::new(archive), 0);
     while let Some((entry, headers)) = archive.next_entry()? {
+        let is_erased = erased
+            .binary_search_by_key(&offset, |range| range.start)
+            .is_ok();
+        offset += entry.tar_len;
+        if is_erased {
+            continue;
+        }
         index.push(&entry);
         if index.0.len() > INDEX_PARTS_MAX {
             let (stream, max) = (tree.meta.name.clone(), INDEX_PARTS_MAX);
             return Err(io::Error::other(ContentsError::TooLarge { stream, max }));
         }
-        let is_erased = erased
-            .binary_search_by_key(&offset, |range| range.start)
-            .is_ok();
-        offset += entry.tar_len;
-        if entry.path != b"./" && !is_erased {
+        if entry.path != b"./" {
             hash += key.entry(headers, &entry.hash.unwrap_or_default().into());
         }
     }

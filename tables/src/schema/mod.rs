@@ -89,6 +89,8 @@ pub struct Schema {
     pub attachments: Vec<Attachment>,
     /// Tables whose columns or bounds the parser does not understand.
     pub unread_tables: Vec<String>,
+    /// Full-text tables that have the words of their texts, but not the texts.
+    pub contentless_indexes: Vec<String>,
     /// Statement that declares each virtual table.
     virtual_tables: BTreeMap<String, Range<usize>>,
     partition_of: BTreeMap<String, String>,
@@ -116,6 +118,7 @@ impl Schema {
             partitions: BTreeMap::new(),
             attachments: Vec::new(),
             unread_tables: Vec::new(),
+            contentless_indexes: Vec::new(),
             virtual_tables: BTreeMap::new(),
             partition_of: BTreeMap::new(),
             syntax,

@@ -72,7 +72,16 @@ impl Reader<'_> {
                 .unread_tables
                 .extend(rest.name().filter(|_| !rest.take("OF")));
         } else if cursor.take("INSERT") && cursor.find("VALUES") {
-            let name = cursor.group()?.get(2)?;
+            let values = cursor.group()?;
+            let name = values.get(2)?;
+            let sql = values
+                .last()?
+                .text
+                .to_lowercase()
+                .replace(char::is_whitespace, "");
+            if sql.contains("content=''") || sql.contains("content=\"\"") {
+                self.schema.contentless_indexes.push(name.text.clone());
+            }
             self.schema
                 .virtual_tables
                 .insert(name.text.clone(), statement.span.clone());

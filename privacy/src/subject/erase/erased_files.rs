@@ -5,7 +5,7 @@
 use std::{
     cell::OnceCell,
     collections::{BTreeSet, HashMap},
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
 use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
@@ -55,9 +55,10 @@ pub(super) struct Suspects {
 }
 
 impl ErasedFiles {
-    /// Describes the patterns of a search. A tenant learns only the last name of each directory.
+    /// Describes the patterns of a search. A tenant learns nothing above the directories that it gets.
     pub(super) fn of_patterns(search: &Search<'_>, is_for_tenant: bool) -> Self {
         let mut files = Self::default();
+        let roots = Vec::from_iter(search.patterns.iter().flat_map(|one| one.pattern.roots()));
         for pattern in &search.patterns {
             let table = &search.schema.tables[pattern.table];
             let set = if pattern.only_protects {
@@ -66,11 +67,12 @@ impl ErasedFiles {
                 &mut files.patterns
             };
             for root in pattern.pattern.roots() {
-                let root = root
-                    .file_name()
+                let tree = roots.iter().filter(|outer| root.starts_with(outer)).min();
+                let above = tree.and_then(|tree| tree.parent());
+                let below = above.and_then(|above| root.strip_prefix(above).ok());
+                let root = below
                     .filter(|_| is_for_tenant)
-                    .map_or(&*root, Path::new);
-                let root = root
+                    .unwrap_or(&root)
                     .to_string_lossy()
                     .replace(['{', '}', '*', '[', '\\'], "?");
                 set.insert(format!("{root}/{}", pattern.below_root(table)));

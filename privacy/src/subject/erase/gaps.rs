@@ -71,7 +71,7 @@ pub(super) fn of_rows(
     gaps
 }
 
-/// Returns a reason for each of some tables in which the database keeps the old versions of rows.
+/// Returns a reason for each history and index in which the database keeps data of the changed tables.
 pub(super) fn of_histories(schema: &Schema, changed: &BTreeSet<String>) -> Vec<Problem> {
     let statements = schema.statements().iter();
     let versioned = statements
@@ -85,7 +85,18 @@ pub(super) fn of_histories(schema: &Schema, changed: &BTreeSet<String>) -> Vec<P
             ),
         )
     };
-    versioned.map(gap).collect()
+    let indexes = schema.contentless_indexes.iter();
+    let unreached = indexes
+        .filter(|name| !changed.is_empty() && schema.names_in_triggers_with(name).is_empty());
+    let of_index = |name| {
+        Problem::new(
+            format!(
+                "the full-text index {name} has no content and no trigger, so it can keep words of the person"
+            ),
+            format!("let the application build it again; then run {CLOSE}"),
+        )
+    };
+    versioned.map(gap).chain(unreached.map(of_index)).collect()
 }
 
 pub(super) fn unread() -> Problem {

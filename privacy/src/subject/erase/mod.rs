@@ -218,6 +218,8 @@ impl<'a> PlannedErasure<'a> {
             search.warnings.extend(remains.warning());
             self.gaps.extend(remains.gap());
             let mut changed = survey.changed_tables(&search);
+            self.gaps
+                .extend(gaps::of_histories(&search.schema, &changed));
             changed.extend(part.pending.views.iter().cloned());
             self.gaps.extend(gaps::of_rows(
                 stored,

@@ -237,6 +237,17 @@ impl Outcome {
             let (mut search, ..) = search(database, rules, progress)?;
             let (confirmed, similar) = recognise(&mut search, person)?;
             self.doubts.add(doubts::OTHER_DATABASE, &similar);
+            // A tenant gets entries for the earlier names of its database.
+            if !search
+                .input
+                .database
+                .description()
+                .source
+                .selection
+                .is_everything()
+            {
+                return Ok(Rows::new());
+            }
             let found = search.find(Person {
                 rows: confirmed.rows,
                 ..Person::default()
@@ -257,6 +268,10 @@ impl Outcome {
             self.doubts.add(doubts::UNKNOWN_TABLE, &rows);
         }
         Ok(Rows::new())
+    }
+
+    pub(super) fn has_left_out_doubts(&self) -> bool {
+        !self.doubts.taken.is_empty()
     }
 
     /// Returns the warnings about changed rows that can be those of other persons.

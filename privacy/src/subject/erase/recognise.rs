@@ -44,6 +44,8 @@ pub(super) fn recognise(
                 .primary
                 .iter()
                 .any(|column| rule.identifiers.contains(column));
+        // Rows that only have a key, with the identifiers of its erased row; and the identifiers that this table confirms.
+        let (mut keyed, mut held_here) = (Vec::new(), BTreeSet::new());
         search.input.rows(table, &all_columns(table), |row| {
             let (key, identifiers) = (
                 person::key(row)?,
@@ -73,9 +75,15 @@ pub(super) fn recognise(
                     .or_default()
                     .entry(key)
                     .or_default();
-                held.extend(named);
+                held_here.extend(named);
                 return Ok(());
             }
+            keyed.extend(
+                known
+                    .get(&key)
+                    .filter(|_| named.is_empty())
+                    .map(|known| (row.number, known)),
+            );
             let mut holders = known
                 .values()
                 .filter(|known| !known.identifiers.is_disjoint(&named))
@@ -84,7 +92,7 @@ pub(super) fn recognise(
                 agreement(known, &values).is_some_and(|count| count > 0 || is_natural_key)
             };
             match holders.peek().is_some() {
-                true if holders.any(agrees) => held.extend(named),
+                true if holders.any(agrees) => held_here.extend(named),
                 true => confirmed.disputed.extend(named),
                 false
                     if rule.via.is_empty()
@@ -96,6 +104,13 @@ pub(super) fn recognise(
             }
             Ok(())
         })?;
+        // She had another key then.
+        for (position, known) in keyed {
+            if rule.via.is_empty() && !known.identifiers.is_disjoint(&held_here) {
+                similar.remove(&(table.index, position));
+            }
+        }
+        held.extend(held_here);
     }
     confirmed.disputed.extend(contradicted.difference(&held));
     confirmed.identifiers = &erased.identifiers - &confirmed.disputed;

@@ -128,7 +128,7 @@ impl ErasureList {
                     Err(error) => _ = outcome.warnings.insert(unsearched(&error)),
                 }
             }
-            if is_restored {
+            if is_restored || outcome.has_left_out_doubts() {
                 let named = |warning: &String| format!("{}: {warning}", meta.name);
                 (warnings.incomplete).extend(outcome.warnings.iter().map(named));
                 (warnings.uncertain).extend(outcome.uncertain().iter().map(named));
