@@ -1,6 +1,6 @@
 //! Keeps the list of erasures of a home beside its copies in a directory or a bucket, so that no recovery forgets it.
 //!
-//! The file `NODE/erasures.signed` has the signature of that node in hexadecimal, a line feed, and the list.
+//! The first line of the file has the id of a node, a space, and its signature in hexadecimal. The list follows.
 
 use data_encoding::HEXLOWER;
 use holders::copies::{Address, Caller, CopyError, Folder, Settings, StorageError};
@@ -10,8 +10,8 @@ use crate::{DeliveryError, format};
 
 const FILE: &str = "erasures.signed";
 
-/// Returns the list that a node has signed. `folder` is that of the node.
-pub fn read(folder: &Folder, node: &str) -> Result<Option<ErasureList>, DeliveryError> {
+/// Returns the list in the folder of a home, with the node that has signed it. A recovered home has the folder of another node.
+pub fn read(folder: &Folder) -> Result<Option<(ErasureList, String)>, DeliveryError> {
     let bytes = match folder.read(FILE, ErasureList::SIZE_MAX) {
         // A bucket can deny the request for a missing file.
         Ok(None) | Err(CopyError::Storage(StorageError::Denied { .. })) => return Ok(None),
@@ -19,9 +19,14 @@ pub fn read(folder: &Folder, node: &str) -> Result<Option<ErasureList>, Delivery
         Err(error) => return Err(error.into()),
     };
     let verified = || {
-        let (signature, list) = bytes.split_at(bytes.iter().position(|byte| *byte == b'\n')? + 1);
-        let signature = HEXLOWER.decode(signature.trim_ascii_end()).ok()?;
-        format::has_signed(node, &message(list), &signature).then(|| ErasureList::parse(list))?
+        let (line, list) = str::from_utf8(&bytes).ok()?.split_once('\n')?;
+        let (node, signature) = line.split_once(' ')?;
+        let signature = HEXLOWER.decode(signature.as_bytes()).ok()?;
+        let is_signed = format::has_signed(node, &message(list.as_bytes()), &signature);
+        Some((
+            ErasureList::parse(list.as_bytes()).filter(|_| is_signed)?,
+            node.to_owned(),
+        ))
     };
     let list = verified().ok_or(DeliveryError::Invalid(
         "a list of erasures without its signature",
@@ -39,26 +44,26 @@ pub fn exchange(caller: Caller<'_>, holder: &Settings) -> Result<(), DeliveryErr
     options.limit = None;
     let environment = holder.environment(home, caller.environment);
     let node = home.peer_id().to_string();
-    let folder = Folder::open(&holder.address, &options, environment, caller.progress)?.join(&node);
+    let folder = Folder::open(&holder.address, &options, environment, caller.progress)?;
+    let folder = folder.join(&holder.folder(home));
 
-    let held = match read(&folder, &node) {
+    let held = match read(&folder) {
         Err(DeliveryError::Invalid(_)) => None,
         read => read?,
     };
-    let own = ErasureList::of_home(home)?;
-    if own == held {
-        return Ok(());
+    let mut all = ErasureList::of_home(home)?.unwrap_or_default();
+    if let Some((list, _)) = held
+        .clone()
+        .filter(|(list, signer)| *signer == node && *list != all)
+    {
+        all = list.add_to(home)?;
     }
-    let all = match held.clone() {
-        Some(held) => held.add_to(home)?,
-        None => own.unwrap_or_default(),
-    };
-    if held.as_ref() != Some(&all) {
+    if all.count() > 0 && held.is_none_or(|(list, _)| list != all) {
         let list = all.encode();
         let signature = format::sign(home.node_key(), &message(list.as_bytes()));
         folder.put(
             FILE,
-            format!("{}\n{list}", HEXLOWER.encode(&signature)).into_bytes(),
+            format!("{node} {}\n{list}", HEXLOWER.encode(&signature)).into_bytes(),
         )?;
     }
     Ok(())

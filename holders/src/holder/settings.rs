@@ -144,7 +144,7 @@ impl Settings {
     }
 
     /// Returns the folder of this node in a directory or bucket.
-    pub(crate) fn folder(&self, home: &Home) -> String {
+    pub fn folder(&self, home: &Home) -> String {
         let folder = self.options.folder.clone();
         folder.unwrap_or_else(|| home.peer_id().to_string())
     }

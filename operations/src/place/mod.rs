@@ -52,6 +52,8 @@ pub struct Place {
     home: Option<PathBuf>,
     /// Reason why a peer only serves what it shares with everyone.
     refusal: Option<Error>,
+    /// Tells the session in which folders the opened snapshots are, because their erasures are there too.
+    opened_folders: Rc<RefCell<BTreeSet<String>>>,
     /// Survey of all copies.
     all: OnceCell<Found>,
     /// Names of the holders that a warning has named.
@@ -108,6 +110,7 @@ impl PlaceOptions {
                 dialed.into_iter().map(|one| one.holder).collect(),
                 &session.progress,
             ),
+            opened_folders: session.read_folders.clone(),
             all: OnceCell::new(),
             reported: RefCell::default(),
             reporter: session.reporter.clone(),
@@ -151,10 +154,18 @@ impl Place {
 
     pub(crate) fn try_open(&self, root: &Cid) -> Result<OpenSnapshot, OpenSnapshotError> {
         let open = |kept| open::open(&self.blocks(&[*root]), root, &self.identities, kept);
-        match open(None) {
+        let opened = match open(None) {
             Err(OpenSnapshotError::NoCapsule { .. }) => open(self.kept_capsule(root)),
             opened => opened,
+        }?;
+        for holder in self.reader.holders() {
+            if let Source::Packs(packs) = &holder.source {
+                self.opened_folders
+                    .borrow_mut()
+                    .extend(packs.folders_of(root));
+            }
         }
+        Ok(opened)
     }
 
     /// Returns the blocks of a snapshot for a restore.

@@ -78,6 +78,8 @@ pub struct Session {
     /// Snapshot on which the last export of this session builds.
     pub(crate) built_on: Cell<Option<Cid>>,
     pub(crate) read_holders: RefCell<Vec<read_holders::ReadHolder>>,
+    /// Folders at these holders from which snapshots were opened.
+    pub(crate) read_folders: std::rc::Rc<RefCell<std::collections::BTreeSet<String>>>,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
     pub log_entry: LogEntry,
@@ -144,6 +146,7 @@ impl Session {
             frequent: RefCell::default(),
             built_on: Cell::default(),
             read_holders: RefCell::default(),
+            read_folders: Default::default(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),

@@ -61,6 +61,33 @@ impl Session {
 }
 
 impl ReadHolder {
+    fn beside_copies(
+        &self,
+        session: &Session,
+        node: &str,
+    ) -> Result<Option<ErasureList>, DeliveryError> {
+        let (address @ (Address::Directory(_) | Address::Bucket(_)), options) = &self.place else {
+            return Ok(None);
+        };
+        let top = Folder::open(address, options, session.environment(), &session.progress)?;
+        let mut all: Option<ErasureList> = None;
+        for folder in session.read_folders.borrow().iter() {
+            let Some((list, signer)) = held_erasures::read(&top.join(folder))? else {
+                continue;
+            };
+            if signer != node {
+                let text = format!(
+                    "the erasures at {} apply, although the node {signer} has signed them, and not that of the snapshot; \
+                     unless that is your recovered home, pass `--ignore-erasures`",
+                    self.mirror
+                );
+                let _ = session.warn("erasure-incomplete", Printable(&text));
+            }
+            all.get_or_insert_default().merge(list);
+        }
+        Ok(all)
+    }
+
     fn erasures(
         &self,
         session: &Session,
@@ -68,11 +95,8 @@ impl ReadHolder {
     ) -> Result<Option<ErasureList>, DeliveryError> {
         let names_folder = self.mirror.address.trim_end_matches('/').ends_with(node);
         let folder = if names_folder { "" } else { node };
-        if let (address @ (Address::Directory(_) | Address::Bucket(_)), options) = &self.place {
-            let top = Folder::open(address, options, session.environment(), &session.progress)?;
-            if let Some(list) = held_erasures::read(&top.join(folder), node)? {
-                return Ok(Some(list));
-            }
+        if let Some(list) = self.beside_copies(session, node)? {
+            return Ok(Some(list));
         }
         let search = Search {
             mirror: &Mirror {

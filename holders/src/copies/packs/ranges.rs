@@ -77,6 +77,13 @@ impl PackReader {
             .collect()
     }
 
+    /// Returns those of them that have a snapshot.
+    pub fn folders_of(&self, root: &Cid) -> Vec<String> {
+        let finder = self.finder();
+        let own = finder.records.keys().filter(|(_, own)| own == root);
+        own.map(|(folder, _)| folder.clone()).collect()
+    }
+
     pub(crate) fn set_timeout(&self, timeout: Duration) {
         self.storage.set_timeout(timeout);
     }

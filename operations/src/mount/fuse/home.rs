@@ -50,6 +50,7 @@ pub(super) fn brief_session(whole: &Session) -> Session {
     brief.reporter = whole.reporter.clone();
     brief.progress = whole.progress.clone();
     brief.read_holders.clone_from(&whole.read_holders);
+    brief.read_folders.clone_from(&whole.read_folders);
     brief
 }
 
