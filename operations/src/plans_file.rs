@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use toml_edit::Document;
+
 use crate::Error;
 
 /// Maximum size of the file in bytes.
@@ -23,4 +25,17 @@ pub(crate) fn text(path: &Path) -> Result<String, Error> {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
         Err(cause) => Err(Error::cannot_read(path, &cause)),
     }
+}
+
+/// Returns the sources that the plans name. A damaged file names none.
+pub(crate) fn sources(home: &Path) -> Vec<String> {
+    let plans = text(&path(home))
+        .ok()
+        .and_then(|text| Document::parse(text).ok());
+    let plans = plans.iter().flat_map(|plans| plans.iter());
+    let values = plans.filter_map(|(_, plan)| plan.get("sources")?.as_value());
+    let items = values.flat_map(|value| value.as_array().into_iter().flatten().chain([value]));
+    items
+        .filter_map(|item| item.as_str().map(str::to_owned))
+        .collect()
 }

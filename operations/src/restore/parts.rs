@@ -1,5 +1,7 @@
 //! Warns about snapshots that contain only a part of a source, and keeps `--replace` from putting them in place of the whole.
 
+use std::{collections::BTreeSet, net::ToSocketAddrs};
+
 use connectors::database::locate;
 use snapshot::{
     blocks::Blocks,
@@ -13,7 +15,7 @@ use snapshot::{
 use system::names;
 
 use super::Sequence;
-use crate::{Error, Session, export::describe, omissions, plan, text::Printable};
+use crate::{Error, Session, export::describe, omissions, plans_file, text::Printable};
 
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
@@ -102,21 +104,45 @@ fn is_source(session: &Session, target: &str) -> Result<bool, Error> {
     };
 
     // A damaged file of plans must not stop a restore.
-    let plans = plan::read(home.path()).unwrap_or_default();
-    let mut known: Vec<Vec<u8>> = plans
-        .iter()
-        .flat_map(|plan| &plan.sources)
-        .filter_map(|source| identity(source))
-        .collect();
+    let planned = plans_file::sources(home.path());
+    let mut known = Vec::from_iter(planned.iter().filter_map(|source| identity(source)));
     known.extend(catalog::source_identities(
         &session.open_store_to_read("import")?,
     )?);
 
     // The identity of a part continues that of its source.
-    let mut rests = known
-        .iter()
-        .filter_map(|known| known.strip_prefix(&wanted[..]));
-    Ok(rests.any(|rest| matches!(rest, [] | [0, ..])))
+    let is_wanted = |known: &Vec<u8>| {
+        let rest = known.strip_prefix(&wanted[..]);
+        matches!(rest, Some([] | [0, ..])) || is_other_spelling(known, &wanted).unwrap_or(false)
+    };
+    Ok(known.iter().any(is_wanted))
+}
+
+/// Returns true if two identities name one database of one server, as with `localhost` and `127.0.0.1`.
+fn is_other_spelling(known: &[u8], wanted: &[u8]) -> Option<bool> {
+    let split = |identity: &[u8]| {
+        let mut parts = str::from_utf8(identity).ok()?.split('\0');
+        let (engine, (host, rest)) = (parts.next()?, parts.next()?.rsplit_once(':')?);
+        Some((
+            format!("{engine} {rest}"),
+            host.trim_matches(['[', ']']).to_owned(),
+        ))
+    };
+    // `None` stands for this machine.
+    let addresses = |host: &str| -> Option<BTreeSet<_>> {
+        let host = if host.starts_with('/') {
+            "127.0.0.1"
+        } else {
+            host
+        };
+        let all = (host, 0)
+            .to_socket_addrs()
+            .ok()?
+            .map(|address| address.ip());
+        Some(all.map(|ip| (!ip.is_loopback()).then_some(ip)).collect())
+    };
+    let ((known_name, known_host), (name, host)) = (split(known)?, split(wanted)?);
+    Some(known_name == name && !addresses(&known_host)?.is_disjoint(&addresses(&host)?))
 }
 
 /// Returns true if the target of a file tree has files that the snapshot lacks.
