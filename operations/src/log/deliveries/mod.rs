@@ -142,6 +142,11 @@ impl Findings {
                     .with_hint("`--since TIME` leaves out earlier periods"),
             );
         }
+        let periods = total.confirmed + total.unconfirmed + total.late;
+        if periods == 0 && options.since.or(options.until).is_some() {
+            return Err(Error::incomplete("no period lies in the audited time")
+                .with_hint("check `--since` and `--until`"));
+        }
         let old = reports.iter().find(|report| report.is_outdated());
         match old.filter(|report| options.until.is_none_or(|until| until > report.until + SECOND)) {
             Some(Report { until, .. }) => Err(Error::incomplete(format!(
