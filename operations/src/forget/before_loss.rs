@@ -11,6 +11,9 @@ use store::Store;
 
 use crate::{Error, Session, text::Printable};
 
+/// Number of rows below which a table that has filled again has lost nothing.
+const FEW_ROWS: u64 = 10;
+
 /// Adds a reason for each such snapshot, and warns of it. `command` accepts the losses.
 pub(super) fn keep(
     session: &Session,
@@ -123,7 +126,12 @@ fn pins(series: &[Step<'_>]) -> BTreeMap<usize, Pin> {
             continue;
         }
 
-        let lost = after.contents.compare(before.contents).lost;
+        let mut lost = after.contents.compare(before.contents).lost;
+        let lasting = newest.contents.compare(before.contents).lost;
+        lost.retain(|loss| {
+            loss.table.rows >= FEW_ROWS
+                || lasting.iter().any(|one| one.table.name == loss.table.name)
+        });
         let stays = |at: &usize| series[*at].is_kept || pins.contains_key(at);
         let next_kept = &series[(at + 1..series.len()).find(stays).unwrap_or(at + 1)];
         if !lost.is_empty() && next_kept.contents.compare(before.contents).lost.is_empty() {
