@@ -16,7 +16,7 @@ use protocol::{
 use snapshot::catalog;
 use store::Store;
 
-use crate::{Error, ErrorCode, Session, erasures::sources_of, input::KeyOptions};
+use crate::{Error, ErrorCode, Session, input::KeyOptions, sources::sources_of};
 
 const MARK: &[u8; 24] = b"souverain erasures ahead";
 const TRAILER_LEN: usize = 8 + MARK.len();

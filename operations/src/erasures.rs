@@ -22,6 +22,7 @@ use crate::{
     input::{KeyOptions, Located, SnapshotInput},
     portal_zip,
     settings::{InvalidOption, conflict, text},
+    sources::sources_of,
     text::Printable,
 };
 
@@ -372,13 +373,6 @@ fn planned_of(planned: &[PlannedSource<'_>], is_wanted: fn(&Engine) -> bool) -> 
     let first_streams = parts.filter_map(|part| part.streams.first());
     first_streams
         .map(|stream| stream.meta.source as usize)
-        .collect()
-}
-
-pub(crate) fn sources_of(snapshot: &OpenSnapshot, is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
-    let all = &snapshot.manifest.sources;
-    (0..all.len())
-        .filter(|source| is_wanted(&all[*source].engine))
         .collect()
 }
 

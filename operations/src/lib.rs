@@ -113,6 +113,7 @@ pub mod share;
 pub mod shared_state;
 pub mod show;
 mod shown_keys;
+mod sources;
 pub mod stats;
 pub mod status;
 mod stored_secret;

@@ -87,9 +87,7 @@ impl Service {
     /// Opens the state in `HOME/serve`, or creates it.
     pub(crate) fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
         delivery::state::ask_once(home, session.into_bytes());
-        let service = Self::open_with(home, config, session, Database::open)?;
-        crate::tokens::restored::notice(&service)?;
-        Ok(service)
+        Self::open_with(home, config, session, Database::open)
     }
 
     pub(crate) fn open_with(

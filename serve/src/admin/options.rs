@@ -10,7 +10,7 @@ use operations::{Error, Session, shared_state};
 use snapshot::home::{Home, InitOptions};
 use store::backing;
 
-use crate::{Service, config::Config, database::Database, roster::Listing};
+use crate::{Service, config::Config, database::Database, roster::Listing, tokens::restored};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Location {
@@ -101,13 +101,15 @@ pub struct ServerOptions {
     pub jobs: Option<NonZeroUsize>,
 }
 
+fn open_service(session: &Session, config: Config) -> Result<Service, Error> {
+    let service = Service::open(&session.open_home()?, config, session.id)?;
+    restored::notice(&service)?;
+    Ok(service)
+}
+
 impl Location {
     pub fn open(&self, session: &Session) -> Result<Service, Error> {
-        Ok(Service::open(
-            &session.open_home()?,
-            self.config(session)?,
-            session.id,
-        )?)
+        open_service(session, self.config(session)?)
     }
 
     /// Lists the tenants without the database of the server, which cannot be opened on a full disk.
@@ -182,7 +184,7 @@ impl ServerOptions {
         config.tls_cert = self.tls_cert.clone().or(config.tls_cert);
         config.tls_key = self.tls_key.clone().or(config.tls_key);
         config.jobs = self.jobs.unwrap_or(config.jobs);
-        Ok(Service::open(&session.open_home()?, config, session.id)?)
+        open_service(session, config)
     }
 
     /// Returns the options for a command in another directory.
