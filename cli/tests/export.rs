@@ -122,7 +122,7 @@ fn unreadable_files_fail_the_export_or_are_skipped() {
     fs::write(&secret, "x").expect("writes");
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o000)).expect("hides");
     run_unprivileged(&sandbox, &["export", "tree"]).exited(1, "--skip-unreadable");
-    let ran = run_unprivileged(&sandbox, &["export", "tree", "--skip-unreadable"]).succeeded();
+    let ran = run_unprivileged(&sandbox, &["export", "tree", "--skip-unreadable"]).incomplete();
     ran.assert_stderr_has("Warning: ");
 }
 

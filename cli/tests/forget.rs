@@ -146,7 +146,7 @@ fn a_damaged_snapshot_does_not_replace_an_undamaged_one() {
         .run(&["forget", "--yes", &made[1]])
         .exited(1, "is the newest undamaged snapshot of tree");
     let rule = ["forget", "--yes", "--keep-last", "1", "--prune"];
-    let kept = sandbox.ok(&rule);
+    let kept = sandbox.incomplete(&rule);
     let lines: Vec<_> = kept.lines().collect();
     assert!(lines[1].ends_with("keep    tree  last 1"), "{kept}");
     assert!(
@@ -222,14 +222,14 @@ fn the_keys_of_erasable_snapshots_are_destroyed_with_the_last_one() {
     let made = home_with(&sandbox, &["1", "2"], &["--mode", "erasable"]);
     let plan = ["forget", "--all", "--dry-run", &made[0]];
     let needed_by = format!("{} need the same keys", &made[1][..16]);
-    let planned = sandbox.run(&plan).succeeded();
+    let planned = sandbox.run(&plan).incomplete();
     assert!(planned.stderr.contains(&needed_by), "{planned:?}");
     assert!(!planned.stderr.contains("destroyed"), "{planned:?}");
     let planned = sandbox.run(&[&plan[..], &[&made[1]]].concat()).succeeded();
     let warning = "the keys of 2 erasable snapshots would be destroyed";
     assert!(planned.stderr.contains(warning), "{planned:?}");
 
-    let first = sandbox.run(&["forget", "--yes", &made[0]]).succeeded();
+    let first = sandbox.run(&["forget", "--yes", &made[0]]).incomplete();
     assert!(first.stderr.contains(&needed_by), "{first:?}");
     sandbox.ok(&["verify", &made[1]]);
     sandbox.ok(&["car", "export", &made[1], "copy.car"]);
@@ -398,7 +398,7 @@ fn prune_says_how_to_free_the_rest() {
     sandbox.write("kept/file", kept);
     sandbox.ok(&["init"]);
     sandbox.ok(&["export", "kept"]);
-    fs::create_dir_all(sandbox.path("tree")).expect("creates");
+    sandbox.write("tree/file", "small");
     sandbox.ok(&["export", "tree", "-q"]);
     sandbox.ok(&["export", "tree", "-q"]);
     sandbox.ok(&["forget", "--yes", "--keep-last", "1"]);

@@ -126,7 +126,7 @@ fn a_list_of_files_must_name_one_that_exists() {
     let export = |list: &[u8]| run_with_stdin(&sandbox, &args, list);
     export(b"").exited(1, "the list of files is empty");
     export(b"tree/one.txt\nabsent\n").exited(1, "exists: \"absent\" is not in ");
-    export(b"one.txt\nabsent\n").succeeded();
+    export(b"one.txt\nabsent\n").incomplete();
     assert!(sandbox.ok(&["ls", "latest"]).ends_with("one.txt"));
 }
 
@@ -182,7 +182,7 @@ fn warns_of_listed_paths_that_the_export_cannot_reach() {
     sandbox.write("list", "link\nlink/a\nreal/../real/a\nreal/a/b\n");
     let exported = sandbox
         .run(&["export", "data", "--files-from", "list"])
-        .succeeded();
+        .incomplete();
     for reason in ["below a symbolic link", "contains `..`", "does not exist"] {
         assert_eq!(exported.stderr.matches(reason).count(), 1, "{exported:?}");
     }

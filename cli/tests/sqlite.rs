@@ -49,7 +49,9 @@ fn execute(sandbox: &Sandbox, sql: &str) {
 }
 
 fn run(sandbox: &Sandbox, command: &str) -> CommandOutput {
-    sandbox.run(&Vec::from_iter(command.split(' '))).succeeded()
+    sandbox
+        .run(&Vec::from_iter(command.split(' ')))
+        .complete_unless(&["open-database"])
 }
 
 fn text(database: &Connection, sql: &str) -> String {

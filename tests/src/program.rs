@@ -220,6 +220,14 @@ impl CommandOutput {
         self.exited(4, "")
     }
 
+    /// Asserts that the exit code is 4 if the output has one of some texts, and otherwise 0.
+    #[track_caller]
+    pub fn complete_unless(self, gaps: &[&str]) -> Self {
+        let has = |gap: &&str| self.stdout.contains(gap) || self.stderr.contains(gap);
+        let code = if gaps.iter().any(has) { 4 } else { 0 };
+        self.exited(code, "")
+    }
+
     /// Asserts the exit code, and that standard error contains `text`.
     #[track_caller]
     pub fn exited(self, code: i32, text: &str) -> Self {

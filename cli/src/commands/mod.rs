@@ -71,7 +71,7 @@ use crate::context::{Context, GlobalOptions};
     name = "souverain",
     version,
     max_term_width = 100,
-    after_help = "Exit codes: 0 success, 1 failure, 2 invalid command line, 3 verification failed, 255 a bug.\n\
+    after_help = "Exit codes: 0 success, 1 failure, 2 invalid command line, 3 verification failed, 4 incomplete, 255 a bug.\n\
                   Start with `souverain quickstart`: a demo with sample data."
 )]
 pub(crate) struct Arguments {

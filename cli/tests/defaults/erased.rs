@@ -73,6 +73,10 @@ fn files_that_only_erased_rows_name_stay_out_of_all_restores() {
     assert_eq!(app.ok("dump latest up/8/scan.pdf"), "8/scan.pdf");
     app.run("dump latest up/7/scan.pdf").failed(1, "scan.pdf");
     app.ok("drill latest");
+    let copy = app.ok(&format!("recipients add latest {}", app.stranger("other")));
+    app.ok(&format!("verify {copy}"));
+    app.ok(&format!("import {copy} --into copy --ignore-erasures"));
+    assert_eq!(app.files("copy/up"), ["8/scan.pdf", "same.jpg"]);
     app.run(&format!("import {alone} --into alone"))
         .exited(4, "up/7");
     assert!(!app.0.path("alone/7").exists());
@@ -141,6 +145,14 @@ fn a_recovery_from_a_holder_knows_the_erasures() {
     fs::remove_file(app.0.home().join("subjects/erasures.txt")).expect("removes");
     app.ok(&format!("copy {cid} --to disk"));
     assert_eq!(app.ok("subject erasures"), "erasures: 1");
+
+    let from = format!("recover --from ./disk -i {}", key.display());
+    app.ok(&format!("--home second {from} --new-home --name disk"));
+    app.ok("--home second subject map sqlite:app.db");
+    app.ok("--home second subject erase bob@example.org --yes");
+    app.run(&format!("--home third {from} --into sqlite:last.db"))
+        .exited(4, "your recovered home");
+    assert_eq!(app.query("last.db", "SELECT count(*) FROM users"), "0");
 }
 
 #[test]
@@ -184,4 +196,45 @@ fn the_last_owner_goes_only_with_consent() {
     assert_eq!(app.sql("SELECT count(*) FROM users"), "2");
     app.ok(&format!("{ERASE} --allow-ownerless"));
     assert_eq!(app.sql("SELECT id FROM users"), "8");
+}
+
+#[test]
+fn an_index_that_nothing_can_purge_keeps_the_request_open() {
+    let index = "CREATE VIRTUAL TABLE search USING fts5(body, content = ''); INSERT INTO search (rowid, body) SELECT id, body FROM notes";
+    let app = mapped(index, "--not-personal search");
+    app.ok("export sqlite:app.db");
+    app.run(ERASE).exited(4, "index search has no content");
+    app.run("import latest --into sqlite:back.db")
+        .exited(4, "index search is empty");
+    assert_eq!(
+        app.query(
+            "back.db",
+            "INSERT INTO search VALUES ('new'); SELECT count(*) FROM search('pregnant OR new')"
+        ),
+        "1"
+    );
+}
+
+#[test]
+fn an_erasure_follows_the_files_of_a_plan_into_its_deliveries() {
+    let app = App::new(
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY, logo TEXT); INSERT INTO tenants VALUES (1, 'logo.png');
+        CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, photo TEXT, cv TEXT);
+        INSERT INTO users VALUES (7, 1, 'alice@example.org', 'a.jpg', 'a.pdf'), (8, 1, 'bob@example.org', 'b.jpg', NULL);",
+    );
+    for path in ["photos/a.jpg", "photos/b.jpg", "a.pdf"] {
+        app.0.write(&format!("media/{path}"), path);
+    }
+    app.ok(&format!(
+        "tenant add acme --id 1 --to {} --tenants tenants",
+        app.stranger("node")
+    ));
+    app.ok("plan add nightly sqlite:app.db --each-tenant tenants.id --tenants tenants --files media/photos/{users.photo} --files media/{users.cv}");
+    app.ok("run nightly");
+    app.ok("subject map sqlite:app.db");
+    app.ok(ERASE);
+    assert_eq!(app.files("media"), ["photos/b.jpg"]);
+    app.ok("--home tenants/acme car export latest old.car");
+    app.ok("--home node import old.car --into back");
+    assert_eq!(app.files("back/media"), ["photos/b.jpg"]);
 }

@@ -43,11 +43,20 @@ fn the_audit_of_a_service_that_has_stopped_fails() {
             app.run_at(time, &format!("--home nobody log deliveries {name}{rest}"))
         };
         audit("+30d", ".car").exited(1, "29 periods are missing");
-        audit("+30d", ".car --since now").succeeded();
+        audit("+30d", ".car --since now").exited(4, "no period");
         audit("+0d", "-old.car").succeeded();
         let old = audit("+30d", "-old.car").exited(4, "--until");
         assert!(old.stdout.contains("0 missing"), "{}", old.stdout);
-        audit("+30d", "-old.car --until 2020-01-01").succeeded();
+        let soon = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(1);
+        audit("+30d", &format!("-old.car --until {soon}")).succeeded();
+        audit(
+            "+30d",
+            &format!(
+                ".car --since {}",
+                soon + jiff::SignedDuration::from_hours(240)
+            ),
+        )
+        .exited(1, "20 periods are missing");
         audit("+30d", "-old.car --until now").exited(1, "29 periods are missing");
     }
 }

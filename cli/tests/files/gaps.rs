@@ -10,7 +10,7 @@ const WARNING: &str = "the snapshot of src is incomplete: ./ledger cannot be rea
 /// Exports `src` while its entry `locked` cannot be read.
 fn export_without(sandbox: &Sandbox, locked: &str) {
     set_mode(sandbox, locked, 0);
-    run_unprivileged(sandbox, &["export", "src", "--skip-unreadable"]).succeeded();
+    run_unprivileged(sandbox, &["export", "src", "--skip-unreadable"]).incomplete();
     set_mode(sandbox, locked, 0o700);
 }
 
@@ -21,11 +21,11 @@ fn every_restore_names_the_skipped_files() {
     sandbox.ok(&["copy", "add", "usb", "./usb"]);
     sandbox.ok(&["copy", "latest", "--to", "usb"]);
     for (line, code) in [
-        ("import latest --into one --dry-run", 0),
-        ("import latest --into one --quiet", 0),
-        ("import latest --into src --merge", 0),
-        ("recover --from ./usb -i home/identity.txt --into two", 0),
-        ("import latest --into three --path *", 0),
+        ("import latest --into one --dry-run", 4),
+        ("import latest --into one --quiet", 4),
+        ("import latest --into src --merge", 4),
+        ("recover --from ./usb -i home/identity.txt --into two", 4),
+        ("import latest --into three --path *", 4),
         ("import latest --into four --path ledger", 1),
         ("dump latest ledger", 1),
     ] {
@@ -33,7 +33,7 @@ fn every_restore_names_the_skipped_files() {
         sandbox.run(&args).exited(code, WARNING);
     }
     let ran = sandbox.run(&["import", "latest", "--into", "json", "--json"]);
-    let warning = &ran.succeeded().objects()[0]["warning"];
+    let warning = &ran.incomplete().objects()[0]["warning"];
     assert!(warning.as_str().expect("a text").starts_with(WARNING));
     let other = sandbox.run(&["dump", "latest", "a"]).succeeded();
     assert_eq!(other.stderr, "");
@@ -54,7 +54,7 @@ fn replace_keeps_the_only_copy_of_a_skipped_file() {
         }
         assert_eq!(sandbox.read("src/d/ledger"), "only copy");
         fs::rename(sandbox.path("src/d/ledger"), sandbox.path("saved")).expect("moves");
-        sandbox.ok(&[&replace[..], &["--yes"]].concat());
+        sandbox.incomplete(&[&replace[..], &["--yes"]].concat());
         set_mode(&sandbox, "src/d", 0o700);
     }
 }
@@ -84,5 +84,5 @@ fn replace_deletes_nothing_if_the_snapshot_names_only_some_skipped_files() {
     let replace = |to| sandbox.run(&["import", "latest", "--into", to, "--replace", "--yes"]);
     replace("to").exited(1, "could not read more files than it names");
     assert_eq!(sandbox.read("to/f2000"), "only copy");
-    replace("new").succeeded();
+    replace("new").incomplete();
 }

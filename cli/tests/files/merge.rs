@@ -101,12 +101,12 @@ fn restores_a_database_only_together_with_its_journal() {
     let sandbox = sandbox_with(&[("src/notes", "text")]);
     sandbox.sqlite("src/app.db", &format!("PRAGMA journal_mode=WAL; {CREATE}"));
     crash(application(&sandbox, "UPDATE t SET a = 'in the journal'"));
-    sandbox.ok(&["export", "src"]);
+    sandbox.incomplete(&["export", "src"]);
     crash(application(&sandbox, "UPDATE t SET a = 'spoiled'"));
     for path in ["app.db", "app.db-wal"] {
         assert_refused(&sandbox, &["--path", path], "app.db-wal to another version");
     }
-    sandbox.ok(&MERGE);
+    sandbox.incomplete(&MERGE);
     let rows = sandbox.sqlite("src/app.db", "SELECT a FROM t");
     assert_eq!(rows, "in the journal\n");
     let reader = application(&sandbox, "");

@@ -32,7 +32,7 @@ impl Service {
     }
 
     pub(super) fn ok(&self, line: &str) -> CommandOutput {
-        run(&self.operator, line).succeeded()
+        run(&self.operator, line).complete_unless(&["request-stays-open"])
     }
 
     fn object(&self, line: &str, kind: &str) -> Value {

@@ -49,12 +49,12 @@ fn missing_file_is_named_to_the_tenant_alone_and_its_last_copy_stays() {
         "import latest --source media --into some/",
         "show latest",
     ] {
-        let output = run(&acme, command).succeeded();
+        let output = run(&acme, command).exited(if command == "show latest" { 0 } else { 4 }, "");
         let said = output.stdout + &output.stderr;
         assert!(said.contains(sentence), "{command}: {said}");
         assert_eq!(said.matches(lost).count(), 1, "{command}: {said}");
     }
-    run(&acme, "status").exited(0, sentence);
+    run(&acme, "status").exited(1, sentence);
     run(operator, "run nightly");
     assert_eq!(
         sync(&acme)[0]["omissions"],

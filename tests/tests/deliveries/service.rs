@@ -105,7 +105,10 @@ pub(super) fn run(home: &Sandbox, line: &str) -> CommandOutput {
 
 /// Runs `sync`, and returns the deliveries that have arrived.
 pub(super) fn sync(tenant: &Sandbox) -> Vec<Value> {
-    of_type(&tenant.objects(&["sync", "--json"]), "delivery")
+    let synced = tenant
+        .run(&["sync", "--json"])
+        .complete_unless(&["delivery-smaller", "delivery-incomplete"]);
+    of_type(&synced.objects(), "delivery")
 }
 
 /// Returns the notes in a snapshot, separated by spaces.

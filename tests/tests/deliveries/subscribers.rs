@@ -136,8 +136,8 @@ fn tenant_is_warned_of_a_table_that_shrinks_and_keeps_the_delivery_before() {
     (service.operator).sqlite("app.db", "DELETE FROM notes WHERE text = 'axe'");
     for _night in 0..2 {
         service.deliver();
-        for command in ["sync", "status"] {
-            run(&acme, command).exited(0, "the table notes has shrunk from 2 rows to 1");
+        for (command, code) in [("sync", 4), ("status", 1)] {
+            run(&acme, command).exited(code, "the table notes has shrunk from 2 rows to 1");
         }
     }
     let kept = acme.snapshot_cids();
@@ -161,7 +161,7 @@ fn only_a_repair_at_once_ends_a_loss_of_rows() {
         );
         service.operator.sqlite("app.db", &sql);
         service.deliver();
-        run(&acme, "sync").succeeded();
+        run(&acme, "sync").complete_unless(&["delivery-smaller"]);
         assert_eq!(acme.snapshot_cids().len(), kept, "{rows} rows");
     }
     run(&acme, "sync --accept-smaller").succeeded();
@@ -268,7 +268,7 @@ fn sync_does_not_promise_to_keep_a_delivery_that_the_tenant_has_forgotten() {
     sync(&acme);
     run(&acme, &format!("forget {} --yes", acme.snapshot_cids()[0])).succeeded();
     service.deliver();
-    let synced = run(&acme, "sync").exited(0, "this home has no good delivery");
+    let synced = run(&acme, "sync").exited(4, "this home has no good delivery");
     assert!(!synced.stderr.contains("stays"));
     service.add_note("awl");
     service.add_note("adze");
@@ -316,8 +316,8 @@ fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
     service.operator.write("uploads/1/scan.bin", "emptied");
     for _night in 0..2 {
         service.deliver();
-        run(&acme, "sync").exited(0, "the source uploads is gone, or has less than half");
-        run(&acme, "status").exited(0, "--accept-smaller");
+        run(&acme, "sync").exited(4, "the source uploads is gone, or has less than half");
+        run(&acme, "status").exited(1, "--accept-smaller");
         assert!(acme.snapshot_cids().iter().any(|cid| full == *cid));
         fs::remove_dir_all(service.operator.path("uploads/1")).ok();
     }
@@ -414,7 +414,7 @@ fn tenant_and_auditor_notice_a_missed_night_but_an_old_copy_accuses_nobody() {
     let bundle = ["--home", "tenants/acme", "log", "bundle", &file];
     operator.run_at("+78h", &bundle).succeeded();
     let line = format!("log deliveries acme.car --vkey {key} --html page.html --json");
-    let judged = run(&auditor, &line).succeeded().objects();
+    let judged = run(&auditor, &line).exited(1, "").objects();
     let expected = ["confirmed", "missing", "unconfirmed", "late"];
     assert_eq!(states(&judged), expected);
     let sources = of_type(&judged, "period");

@@ -102,8 +102,10 @@ fn timer_shows_a_notice_for_lost_rows_and_a_foreign_identity_but_does_not_fail()
     };
     let notice = || {
         tenant.write("notify-send", "");
-        now(&tenant, "sync --notify").succeeded();
-        tenant.read("notify-send")
+        let synced = now(&tenant, "sync --notify");
+        let notice = tenant.read("notify-send");
+        synced.exited(notice.contains("the table notes").into(), "");
+        notice
     };
     let add = "INSERT INTO notes (tenant_id, text) SELECT 1, 'awl' FROM generate_series(1, 40)";
     night(&format!("{add}; {add}"));

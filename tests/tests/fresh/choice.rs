@@ -325,7 +325,9 @@ fn erasure_renews_the_deliveries_that_can_hold_deleted_rows() {
     service.begin("");
     service.sql("UPDATE users SET tenant_id = 2 WHERE id = 1");
     assert_eq!(service.round(0), "acme bolt");
-    service.ok("subject erase alice@example.org --yes");
+    service
+        .0
+        .incomplete(&["subject", "erase", "alice@example.org", "--yes"]);
     assert_eq!(service.round(0), "acme bolt");
     assert_eq!(service.round(0), "");
 }

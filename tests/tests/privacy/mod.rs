@@ -46,7 +46,11 @@ impl Service {
     }
 
     fn ok(&self, command: &str) -> String {
-        self.run(command).succeeded().stdout.trim_end().to_owned()
+        self.run(command)
+            .complete_unless(&["incomplete-snapshot"])
+            .stdout
+            .trim_end()
+            .to_owned()
     }
 
     fn anonymize(&self, rules: &str, arguments: &str) -> CommandOutput {
@@ -62,9 +66,9 @@ impl Service {
         // Not `self.run`: the random directory in the URL of the target can contain `DB`.
         let import = format!(
             "import {} --source {name} --into {target}",
-            made.succeeded().stdout
+            made.complete_unless(&["missing-file"]).stdout
         );
-        run(&self.sandbox, &import).succeeded();
+        run(&self.sandbox, &import).complete_unless(&["incomplete-snapshot"]);
         target
     }
 }

@@ -30,6 +30,8 @@ fn offers_everything_that_a_release_offered() {
             let gone: Vec<_> = offered
                 .lines()
                 .filter(|line| !today.contains(line) && !is_hidden_option(line))
+                // The warning of that command had asked for what is now its default.
+                .filter(|line| !line.starts_with("json souverain recipients add: warning."))
                 .collect();
             assert!(gone.is_empty(), "gone since {}: {gone:#?}", path.display());
             releases += 1;

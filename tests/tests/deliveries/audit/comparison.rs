@@ -81,12 +81,12 @@ fn other_history_of_a_hosted_log_is_a_fork_and_an_older_bundle_is_none() {
         );
     }
     run(&operator, "log verify old.car").exited(0, "is older");
-    for (home, missing) in [("tenants/acme", 0), ("nowhere", 2)] {
+    for (home, missing, code) in [("tenants/acme", 0, 4), ("nowhere", 2, 1)] {
         let objects = run(
             &operator,
             &format!("--home {home} log deliveries old.car --until now --json"),
         )
-        .succeeded()
+        .exited(code, "")
         .objects();
         assert_eq!(of_type(&objects, "deliveries")[0]["missing"], missing);
     }
@@ -112,7 +112,7 @@ fn other_history_of_the_rounds_is_a_fork_at_a_follower() {
     let replica = Replica::in_home(&sandbox.path("auditor"), log.origin()).expect("opens");
     replica.exchange(|part| log.answer(&part)).expect("copies");
     let older =
-        run(sandbox, "--home auditor log deliveries old.car --until now").exited(0, "is older");
+        run(sandbox, "--home auditor log deliveries old.car --until now").exited(4, "is older");
     assert!(older.stdout.contains(" 0 missing"));
     for file in ["other.car", "old.car"] {
         run(sandbox, &format!("--home auditor log deliveries {file}")).failed(3, "is forked");

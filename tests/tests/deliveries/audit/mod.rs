@@ -77,7 +77,7 @@ fn one_bundle_and_one_key_show_each_tenant() {
         &operator,
         &format!("deliveries all.car --vkey {key} --json --html all.html"),
     )
-    .succeeded()
+    .exited(1, "")
     .objects();
     let tenants = of_type(&objects, "deliveries");
     let counts = Vec::from_iter(
@@ -94,7 +94,7 @@ fn one_bundle_and_one_key_show_each_tenant() {
     assert_eq!(of_type(&own, "deliveries")[0]["label"], tenants[1]["label"]);
     let page = operator.read("all.html");
     let text = offline(&operator, "deliveries all.car --origin birch")
-        .succeeded()
+        .exited(1, "1 period is missing")
         .stdout;
     for word in ["Cloud", "birch", "MISSING", "never enrolled"] {
         assert!(page.contains(word) && text.contains(word), "{word}: {text}");

@@ -70,7 +70,8 @@ fn status_fails_without_a_round_and_for_an_authorised_node_without_one_delivery(
 
     authorise(&operator, "add", &auditor);
     status().exited(1, "to 1 of 2 tenants");
-    assert!(ok(&auditor, "log deliveries --all-tenants").ends_with("1 late, 1 missing"));
+    let audit = run(&auditor, "log deliveries --all-tenants").exited(1, "is missing");
+    assert!(audit.stdout.trim_end().ends_with("1 late, 1 missing"));
     ok(&operator, "run nightly --only birch");
     status().succeeded();
     authorise(&operator, "remove", &auditor);

@@ -136,12 +136,21 @@ impl Script {
 
     /// Returns the objects of an audit of a new bundle, without a home.
     pub(super) fn audit(&self, options: &str) -> Vec<Value> {
-        run(&self.sandbox, "log bundle all.car --all-tenants").succeeded();
+        // With this clock, the rounds alone say until when the bundle is complete.
+        let bundle = ["log", "bundle", "all.car", "--all-tenants"];
+        self.sandbox
+            .run_at("@2001-01-01 00:00:00", &bundle)
+            .succeeded();
         let line = format!(
             "--home nowhere log deliveries all.car --json --vkey {} {options}",
             self.log.key()
         );
-        let objects = run(&self.sandbox, line.trim_end()).succeeded().objects();
+        let ran = run(&self.sandbox, line.trim_end());
+        let ran = match ran.stdout.contains(r#""state":"missing""#) {
+            true => ran.exited(1, ""),
+            false => ran.complete_unless(&["longer ago than the promise"]),
+        };
+        let objects = ran.objects();
         fs::remove_file(self.sandbox.path("all.car")).expect("removes");
         objects
     }

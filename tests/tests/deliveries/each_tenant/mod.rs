@@ -132,7 +132,8 @@ impl Service {
         ];
         // Several sources make this path a directory.
         self.sandbox
-            .ok(&[&import[..], &["-i", "reader/identity.txt"]].concat());
+            .run(&[&import[..], &["-i", "reader/identity.txt"]].concat())
+            .complete_unless(&["incomplete-snapshot"]);
         let mut content = String::new();
         for (path, hash) in tree(&self.sandbox.path("out")) {
             content += &match path.ends_with("saas.sqlite") && hash != "directory" {
@@ -268,7 +269,12 @@ fn second_night_reuses_data_and_applies_the_rules_in_each_home() {
         assert!(written(&second, name) * 5 < written(&first, name), "{name}");
     }
     for name in TENANTS {
-        assert_eq!(service.snapshots(name), 1, "{name}");
+        // The delivery before the loss stays.
+        assert_eq!(
+            service.snapshots(name),
+            1 + usize::from(name == "cora"),
+            "{name}"
+        );
         let entries = ["promise", "deliver"].map(|action| service.entries(name, action));
         assert_eq!(entries, [1, 2], "{name}");
     }

@@ -513,7 +513,7 @@ fn erasure_skips_a_reused_id_without_a_binding_and_at_a_new_address() {
         }
         let output = service
             .typed("subject erase ann@example.org --all-tenants --yes --json")
-            .succeeded();
+            .incomplete();
         let erased = of_type(&output.objects(), "subject_erased");
         assert_eq!(erased[0]["tenants"], serde_json::json!(["acme"]));
         Ran::of(output).assert_says("the tenant bolt: its id no longer leads to its row");

@@ -23,7 +23,8 @@ fn with_docs(own: &str, other: &str) -> Service {
 
 /// Returns the paths in the export of acme, and its warnings.
 fn export(service: &Service, options: &str) -> (String, String) {
-    let output = run(&service.sandbox, &format!("{EXPORT} {options}")).succeeded();
+    let output = run(&service.sandbox, &format!("{EXPORT} {options}"))
+        .complete_unless(&["missing-file", "disputed-file"]);
     (
         service.sandbox.ok(&["ls", output.stdout.trim()]),
         output.stderr,
@@ -170,7 +171,7 @@ fn missing_paths_are_named_to_both_sides() {
         ),
         "{said}"
     );
-    run(sandbox, "import latest --into out/").exited(0, "linked/a");
+    run(sandbox, "import latest --into out/").exited(4, "linked/a");
 }
 
 #[test]
@@ -229,7 +230,7 @@ fn new_ids_move_or_refuse_the_paths_that_others_have() {
     );
     run(sandbox, &format!("{import} --map map.toml")).exited(1, "names \"up/acme/\"");
     sandbox.write("map.toml", "uploads = ['up/{docs.file}']");
-    run(sandbox, &format!("{import} --map map.toml")).exited(0, "into up/tenant-3");
+    run(sandbox, &format!("{import} --map map.toml")).exited(4, "into up/tenant-3");
     let paths = sandbox.sqlite("saas.sqlite", "SELECT group_concat(file) FROM docs");
     assert_eq!(paths.trim(), "1/a,2/b,,tenant-3/1/a,");
 }

@@ -320,8 +320,20 @@ pub(super) fn keep_delivery(service: &Service, name: &str) {
 pub(super) fn restored(service: &Service, car: &str, table: &str) -> String {
     let node = &service.nodes[2];
     node.write("list", service.list(2).expect("a list"));
-    let rows = node.ok(&["dump", car, table, "--format", "csv", "--erasures", "list"]);
+    let rows = node
+        .run(&["dump", car, table, "--format", "csv", "--erasures", "list"])
+        .complete_unless(&["erasure-incomplete"])
+        .stdout;
     Vec::from_iter(rows.lines().skip(1).filter_map(|row| row.split(',').next())).join(" ")
+}
+
+/// Asserts that the row 2 of the first delivery does not go without a word.
+#[track_caller]
+fn assert_in_doubt(service: &Service) {
+    let rows = restored(service, "first.car", "customers");
+    let dump = ["dump", "first.car", "customers", "--erasures", "list"];
+    let is_named = service.nodes[2].run(&dump).stderr.contains("1 (id=2)");
+    assert_eq!(rows, if is_named { "3 4" } else { "2 3 4" });
 }
 
 pub(super) const CONFIRM: [&str; 2] = ["--same-person-in", "initech"];
@@ -366,7 +378,7 @@ fn version_without_proof_stays_until_the_operator_confirms() {
         keep_delivery(&service, "last.car");
         assert_erases(&service, &[], &["initech"], Some("initech"));
         assert_eq!(restored(&service, "last.car", table), "3 4");
-        assert_eq!(restored(&service, "first.car", "customers"), "2 3 4");
+        assert_in_doubt(&service);
         assert_erases(&service, &CONFIRM, &["initech"], None);
         assert_eq!(restored(&service, "first.car", "customers"), "3 4");
     }
@@ -418,7 +430,7 @@ fn address_alone_does_not_choose_between_two_holders() {
     let service = history(NEW_ADDRESS, &[next, "DELETE FROM customers WHERE id = 9"]);
     let options = ["--tenant", "tenant_id=3", "--same-person-in", "initech"];
     assert_erases(&service, &options[..2], &["initech"], Some("initech"));
-    assert_eq!(restored(&service, "first.car", "customers"), "2 3 4");
+    assert_in_doubt(&service);
     assert_erases(&service, &options, &["initech"], None);
     assert_eq!(restored(&service, "first.car", "customers"), "3 4");
 }

@@ -161,7 +161,7 @@ fn renamed_tenant_column_keeps_the_request_open_until_the_next_delivery() {
 }
 
 #[test]
-fn own_snapshot_keeps_an_earlier_holder_whom_the_notes_doubt() {
+fn own_snapshot_names_an_earlier_holder_whom_the_notes_doubt() {
     let service = history(NEW_ADDRESS, &[]);
     migrate(
         &service,
@@ -171,7 +171,7 @@ fn own_snapshot_keeps_an_earlier_holder_whom_the_notes_doubt() {
         service.erase(&[]);
         let own = own_rows(&service, "customers");
         assert!(
-            own.contains("alice") && own.contains("too little else agrees"),
+            !own.contains("alice") && own.contains("too little else agrees: 1 (id=2)"),
             "{own}"
         );
     }

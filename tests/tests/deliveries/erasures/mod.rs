@@ -65,7 +65,9 @@ impl Service {
     }
 
     fn ok(&self, args: &[&str]) -> CommandOutput {
-        self.server.run_with(&TENANTS, args).succeeded()
+        self.server
+            .run_with(&TENANTS, args)
+            .complete_unless(&["request-stays-open"])
     }
 
     /// Erases Alice, and returns the tenants that the result names.
@@ -117,7 +119,7 @@ impl Service {
 
 fn dump(node: &Sandbox, table: &str, options: &[&str]) -> CommandOutput {
     let args = [&["dump", "latest", table, "--format", "csv"], options].concat();
-    node.run(&args).succeeded()
+    node.run(&args).complete_unless(&["erasure-incomplete"])
 }
 
 #[test]

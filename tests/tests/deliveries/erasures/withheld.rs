@@ -75,8 +75,11 @@ fn entry_applies_to_placeholders_and_has_no_withheld_value() {
         let car = node.path("earlier.car").display().to_string();
         service.hosted(0, &["car", "export", "latest~1", &car]);
         let root = node.ok(&["car", "import", &car]);
-        let earlier = node.ok(&["dump", root.trim(), "users"]);
-        assert!(earlier.contains("Earlier"), "{earlier}");
+        let earlier = node
+            .run(&["dump", root.trim(), "users"])
+            .exited(4, "1 (id=7)")
+            .stdout;
+        assert!(!earlier.contains("Earlier"), "{earlier}");
 
         let identities = Identities::load(
             &[node.home().join("identity.txt")],
@@ -141,7 +144,7 @@ fn key_alone_decides_only_if_it_is_never_reused() {
             entries
         );
         let users = dump(service.node(0), "users", &[]);
-        assert_eq!(users.stdout.contains("erased"), entries == 2, "{users:?}");
+        assert!(users.stdout.contains("erased"), "{users:?}");
         assert_eq!(users.stderr.contains("Warning"), entries == 1, "{users:?}");
     }
 }

@@ -196,7 +196,7 @@ fn odd_columns_and_paths_bring_in_no_other_tenant() {
     sandbox.write("bare.toml", "shared = []");
     let all = sandbox.ok(&["export", "sqlite:a.db", "w"]);
     for source in ["sqlite:a.db", &format!("--from {all}")] {
-        let made = run(&sandbox, &format!("export {source} --tenant tenant=a --map bare.toml --files w/{{tenant}}/{{f.path}} --files w/*/{{tenant}}/**")).succeeded();
+        let made = run(&sandbox, &format!("export {source} --tenant tenant=a --map bare.toml --files w/{{tenant}}/{{f.path}} --files w/*/{{tenant}}/**")).incomplete();
         let listed = sandbox.ok(&["ls", made.stdout.trim()]);
         assert!(
             listed.contains("a/own") && !listed.contains("b/a"),
@@ -283,7 +283,11 @@ fn answer(sandbox: &Sandbox, table: &str) {
 
 /// Restores the result of an export, and queries it.
 fn query(sandbox: &Sandbox, made: CommandOutput, sql: &str) -> String {
-    let cid = made.succeeded().stdout.trim().to_owned();
+    let cid = made
+        .complete_unless(&["unowned-rows"])
+        .stdout
+        .trim()
+        .to_owned();
     sandbox.ok(&["import", &cid, "--into", &format!("sqlite:{cid}.db")]);
     let rows = sandbox.sqlite(&format!("{cid}.db"), sql);
     fs::remove_file(sandbox.path(&format!("{cid}.db"))).expect("removes");

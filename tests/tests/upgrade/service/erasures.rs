@@ -10,7 +10,7 @@ const WITHOUT_NOTES: &str = "0.2.0-1f65b96e.service";
 fn assert_erases(service: &OldService, who: &str, is_closed: bool, warning: &str) {
     let ran = service
         .run(&format!("subject erase {who} --yes --json"))
-        .succeeded();
+        .exited(if is_closed { 0 } else { 4 }, "");
     let output = ran.stdout + &ran.stderr;
     assert!(
         output.contains(&format!(r#""closed":{is_closed}"#)) && output.contains(warning),
@@ -45,7 +45,7 @@ fn delivery_without_notes_warns_and_keeps_the_request_open_if_it_lacks_her_table
         "an earlier release made for 1 tenant: acme;",
     );
     let dump = "--home acme dump latest users --erasures tenants/acme/subjects/erasures.txt";
-    assert!(!service.ok(dump).contains("ann@"));
+    assert!(!service.run(dump).incomplete().stdout.contains("ann@"));
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn reads_and_converts_a_mysql_snapshot_without_a_server() {
         service.ok("--home formats verify --all");
         let labels = service.column("--home formats dump mysql items", "label");
         assert_eq!(labels, ["tea\t🍵", ""]);
-        service.ok("--home formats import mysql --into sqlite:shop.sqlite");
+        service.ok("--home formats import mysql --into sqlite:shop.sqlite --allow-loss rules");
         let query = "SELECT name, size, hex(picture) FROM shops JOIN items ON shop_id = shops.id ORDER BY name";
         assert_eq!(
             service.files.sqlite("shop.sqlite", query),

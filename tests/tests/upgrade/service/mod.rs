@@ -126,6 +126,8 @@ impl OldService {
 
     /// Starts the server on new ports. Subscribers need `--address`, because the test does not hold the stored ones.
     fn serve(&self) -> Server<'_> {
+        // The archive is a copy, so its tokens wait.
+        self.ok("tenant confirm-restore default --yes");
         Server {
             service: self,
             process: RunningAgent::run(&mut self.command("serve")),
