@@ -31,7 +31,7 @@ pub(crate) fn notice(service: &Service) -> Result<()> {
     if !hosted::is_copied(log).unwrap_or(false) && !hosted::is_overwritten(log) {
         return Ok(());
     }
-    let (identity, path) = (hosted::log_identity(log)?, path(service));
+    let (identity, path) = (hosted::log_identity(log)?.trim().to_owned(), path(service));
     if read(&path)?.lines().next() == Some(&identity) {
         return Ok(());
     }
