@@ -52,9 +52,11 @@ pub fn exchange(caller: Caller<'_>, holder: &Settings) -> Result<(), DeliveryErr
         read => read?,
     };
     let mut all = ErasureList::of_home(home)?.unwrap_or_default();
+    // A recovered home continues the folder of other nodes, whose lists it must not overwrite.
+    let is_own = |signer: &String| *signer == node || holder.options.folder.is_some();
     if let Some((list, _)) = held
         .clone()
-        .filter(|(list, signer)| *signer == node && *list != all)
+        .filter(|(list, signer)| is_own(signer) && *list != all)
     {
         all = list.add_to(home)?;
     }

@@ -148,6 +148,7 @@ fn a_recovery_from_a_holder_knows_the_erasures() {
 
     let from = format!("recover --from ./disk -i {}", key.display());
     app.ok(&format!("--home second {from} --new-home --name disk"));
+    assert_eq!(app.ok("--home second subject erasures"), "erasures: 1");
     app.ok("--home second subject map sqlite:app.db");
     app.ok("--home second subject erase bob@example.org --yes");
     app.run(&format!("--home third {from} --into sqlite:last.db"))

@@ -9,6 +9,7 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
     rc::Rc,
+    sync::{Arc, Mutex, PoisonError},
 };
 
 use cid::Cid;
@@ -53,7 +54,7 @@ pub struct Place {
     /// Reason why a peer only serves what it shares with everyone.
     refusal: Option<Error>,
     /// Tells the session in which folders the opened snapshots are, because their erasures are there too.
-    opened_folders: Rc<RefCell<BTreeSet<String>>>,
+    opened_folders: Arc<Mutex<BTreeSet<String>>>,
     /// Survey of all copies.
     all: OnceCell<Found>,
     /// Names of the holders that a warning has named.
@@ -161,7 +162,8 @@ impl Place {
         for holder in self.reader.holders() {
             if let Source::Packs(packs) = &holder.source {
                 self.opened_folders
-                    .borrow_mut()
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
                     .extend(packs.folders_of(root));
             }
         }

@@ -108,10 +108,12 @@ impl super::Options {
             _ => holder.address.in_log(),
         };
         session.log_entry.add_holder(&address);
-        if let Some(newest) = found.survey.readable.last()
-            && let Some(list) = session.erasures_at_holders(&newest.manifest.snapshot.node)?
-        {
-            list.add_to(&home)?;
+        if let Some(newest) = found.survey.readable.last() {
+            // This tells the session in which folder the erasures are.
+            let newest = place.open(&newest.offer.root)?;
+            if let Some(list) = session.erasures_at_holders(&newest.manifest.snapshot.node)? {
+                list.add_to(&home)?;
+            }
         }
         let damaged = fetch_all(session, (&place, &found), &store, on_event)?;
         let listed = catalog::snapshots(&store)?;

@@ -16,9 +16,11 @@ mod tenant;
 
 use std::{
     cell::{Cell, OnceCell, RefCell},
+    collections::BTreeSet,
     fmt,
     fs::File,
     path::PathBuf,
+    sync::Mutex,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -79,7 +81,7 @@ pub struct Session {
     pub(crate) built_on: Cell<Option<Cid>>,
     pub(crate) read_holders: RefCell<Vec<read_holders::ReadHolder>>,
     /// Folders at these holders from which snapshots were opened.
-    pub(crate) read_folders: std::rc::Rc<RefCell<std::collections::BTreeSet<String>>>,
+    pub(crate) read_folders: Arc<Mutex<BTreeSet<String>>>,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
     pub log_entry: LogEntry,
@@ -146,7 +148,7 @@ impl Session {
             frequent: RefCell::default(),
             built_on: Cell::default(),
             read_holders: RefCell::default(),
-            read_folders: Default::default(),
+            read_folders: Arc::default(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),

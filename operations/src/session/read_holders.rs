@@ -1,6 +1,6 @@
 //! Finds the erasures that lie beside a delivery, for commands that read it at a holder without a subscription.
 
-use std::rc::Rc;
+use std::{rc::Rc, sync::PoisonError};
 
 use delivery::{DeliveryError, MirrorError, held_erasures, mirror::Search, subscription::Mirror};
 use holders::copies::{Address, Folder, Options};
@@ -71,7 +71,12 @@ impl ReadHolder {
         };
         let top = Folder::open(address, options, session.environment(), &session.progress)?;
         let mut all: Option<ErasureList> = None;
-        for folder in session.read_folders.borrow().iter() {
+        let folders = session
+            .read_folders
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        for folder in &folders {
             let Some((list, signer)) = held_erasures::read(&top.join(folder))? else {
                 continue;
             };
