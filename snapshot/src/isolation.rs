@@ -26,7 +26,7 @@ use crate::{
     erased::RowChanges,
     format1,
     keys::{
-        Identities, RecipientSet,
+        RecipientSet,
         keyring::{Change, Keyring, KeyringError},
     },
     open::{self, OpenSnapshot, OpenSnapshotError},
@@ -38,28 +38,27 @@ use crate::{
 const COMMIT_EVERY: u64 = 64 << 20;
 
 /// Writes a copy of a snapshot for its recipients after a change, and returns the root of the copy. The copy contains
-/// only the data that the snapshot uses, and is encrypted with new keys.
+/// only the data that the snapshot uses and no erasure covers, and is encrypted with new keys.
 ///
 /// The copy is durable on return. Exports do not reuse its blocks, and it does not reuse others.
 ///
 /// # Errors
-/// Fails if `identities` cannot open the snapshot, if it is damaged, or if the keyring refuses the change.
+/// Fails if the snapshot is damaged, or if the keyring refuses the change.
 pub fn copy(
     store: &Store,
-    root: &Cid,
-    identities: &Identities,
+    original: &OpenSnapshot,
     change: &Change,
     progress: &Progress,
 ) -> Result<Cid, RecipientsError> {
+    let root = &original.root;
     let record = catalog::snapshot(store, root)?;
     let record = record.ok_or(RecipientsError::Unlisted { root: *root })?;
     let kept = kept_capsule(store, root)?;
-    let original = open::open(store, root, identities, kept.clone())?;
     let capsule = open::layout(store, root)?.capsule.or(kept);
     let capsule = capsule.ok_or(OpenSnapshotError::NoCapsule { root: *root })?;
     let kind = original.identities[0].to_public().kind();
     let recipients = Keyring::new(store).recipients_after(&capsule, change)?;
-    let (copied, record) = write(store, &original, &recipients, kind, record, progress)?;
+    let (copied, record) = write(store, original, &recipients, kind, record, progress)?;
     catalog::set_copy(store, root, &copied, &record)?;
     store.commit()?;
     Ok(copied)

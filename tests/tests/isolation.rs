@@ -45,7 +45,8 @@ fn isolated_recipients_can_read_neither_deleted_data_nor_other_snapshots() {
     let more = RecipientSet::parse(&[&friend.recipient]).expect("a recipient");
     let change = Change::Add(more);
     let progress = Progress::default();
-    let copy = isolation::copy(&store, &root, &node.identities, &change, &progress);
+    let original = open(&store, &root, &node.identities, None).expect("opens");
+    let copy = isolation::copy(&store, &original, &change, &progress);
     let copy = copy.expect("copies");
     let opened = open(&store, &copy, &friend.identities, None).expect("opens");
     let new_segments = segments(&store, &opened);

@@ -8,7 +8,7 @@ use snapshot::{
     import::Selection,
     isolation,
     keys::{Identities, RecipientSet},
-    open,
+    open::{self, OpenSnapshot},
 };
 use store::Store;
 
@@ -45,14 +45,10 @@ pub(super) fn copy(
 ) -> Result<Cid, Error> {
     let _held = store.hold(root);
     let snapshot = open::open(store, root, identities, None)?;
-    let planned = PLANNER.select(&snapshot, &Selection::default())?;
     let home = session.open_home()?;
-    if ErasureList::of_home(&home)?.is_some() || session.is_delivery(root) {
-        let erasures = ErasureOptions::default().load(session, keys)?;
-        erasures.apply(session, store, &snapshot, &planned)?;
-    } else if planned
-        .iter()
-        .any(|part| may_have_erasures(&part.source.engine))
+    let mut sources = snapshot.manifest.sources.iter();
+    if !apply_erasures(session, store, &snapshot, keys)?
+        && sources.any(|source| may_have_erasures(&source.engine))
     {
         session.warn("no-erasures", "no list of erasures: persons who were erased after this snapshot are copied too; `souverain subject erasures --add FILE` adds a list")?;
     }
@@ -69,4 +65,22 @@ pub(super) fn copy(
     drop(step);
     session.note(format!("made a copy with keys of its own, which {readers} can decrypt; `souverain car export {copy} FILE` saves it"));
     Ok(copy)
+}
+
+/// Keeps erased persons out of a copy of a snapshot. Returns false if there is no list of erasures.
+pub(super) fn apply_erasures(
+    session: &Session,
+    store: &Store,
+    snapshot: &OpenSnapshot,
+    keys: &KeyOptions,
+) -> Result<bool, Error> {
+    if ErasureList::of_home(&session.open_home()?)?.is_none()
+        && !session.is_delivery(&snapshot.root)
+    {
+        return Ok(false);
+    }
+    let planned = PLANNER.select(snapshot, &Selection::default())?;
+    let erasures = ErasureOptions::default().load(session, keys)?;
+    erasures.apply(session, store, snapshot, &planned)?;
+    Ok(true)
 }

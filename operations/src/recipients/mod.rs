@@ -4,11 +4,12 @@ pub mod all;
 mod hand_on;
 
 use cid::Cid;
-use protocol::log::entry::Action;
+use protocol::{log::entry::Action, manifest::Format};
 use serde::Serialize;
 use snapshot::{
     access, isolation,
     keys::{Identities, RecipientSet, keyring::Change},
+    open,
 };
 use store::Store;
 
@@ -100,11 +101,19 @@ pub fn add(session: &Session, options: &AddOptions, on_event: OnEvent<'_>) -> Re
             }
 
             // With the keys of the original, a recipient could read other snapshots, and deleted data.
-            let _step = session.step("copying");
             let _held = store.hold(root);
-            let change = Change::Add(more);
-            let copy = isolation::copy(store, root, identities, &change, &session.progress);
-            Ok(copy?)
+            let snapshot = open::open(store, root, identities, access::kept_capsule(store, root)?)?;
+            // The first format has no hashes from which erased rows could be subtracted.
+            if snapshot.manifest.format() != Format::V1 {
+                hand_on::apply_erasures(session, store, &snapshot, &change.keys)?;
+            }
+            let _step = session.step("copying");
+            Ok(isolation::copy(
+                store,
+                &snapshot,
+                &Change::Add(more),
+                &session.progress,
+            )?)
         },
     )
 }
