@@ -167,6 +167,9 @@ pub(crate) fn report_streams(
             for caution in &source.cautions {
                 session.caution("existing-schema", Printable(caution))?;
             }
+            for gap in &source.gaps {
+                session.warn("left-out", Printable(gap))?;
+            }
         } else {
             warn_of_format(session, source)?;
         }
@@ -192,18 +195,11 @@ pub(crate) fn report_streams(
     ))
 }
 
-/// Reports what a target lacks, or what plain files show in another way.
+/// Reports what plain files lack, or show in another way.
 pub(super) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
     warn_of_cautions(session, &source.cautions);
     let mut gaps = source.gaps.iter();
-    let is_database = connectors::engine_of(source.target.as_ref())
-        .is_some_and(|engine| connectors::may_have_erasures(&engine));
-    let code = if is_database {
-        "left-out"
-    } else {
-        "missing-columns"
-    };
-    gaps.try_for_each(|gap| session.warn(code, Printable(gap)))
+    gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
 }
 
 /// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.
