@@ -51,7 +51,7 @@ fn execute(sandbox: &Sandbox, sql: &str) {
 fn run(sandbox: &Sandbox, command: &str) -> CommandOutput {
     sandbox
         .run(&Vec::from_iter(command.split(' ')))
-        .complete_unless(&["open-database"])
+        .complete_unless(&["open-database", "changed-file"])
 }
 
 fn text(database: &Connection, sql: &str) -> String {

@@ -32,7 +32,10 @@ impl Service {
     }
 
     pub(super) fn ok(&self, line: &str) -> CommandOutput {
-        run(&self.operator, line).complete_unless(&["request-stays-open"])
+        run(&self.operator, line).complete_unless(&[
+            "request-stays-open",
+            "a later state at the holder is unfinished",
+        ])
     }
 
     fn object(&self, line: &str, kind: &str) -> Value {

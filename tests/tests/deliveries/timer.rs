@@ -92,7 +92,7 @@ fn command_of_the_timer_gets_deliveries_and_shows_a_notice_twice_a_day_while_one
 }
 
 #[test]
-fn timer_shows_a_notice_for_lost_rows_and_a_foreign_identity_but_does_not_fail() {
+fn timer_shows_a_notice_for_lost_rows_and_a_foreign_identity() {
     let service = Service::start();
     let tenant = invited(&service, "acme --id 1");
     now(&tenant, "subscribe ticket").succeeded();
@@ -100,28 +100,26 @@ fn timer_shows_a_notice_for_lost_rows_and_a_foreign_identity_but_does_not_fail()
         service.operator.sqlite("app.db", sql);
         service.deliver();
     };
-    let notice = || {
+    let notice = |code| {
         tenant.write("notify-send", "");
-        let synced = now(&tenant, "sync --notify");
-        let notice = tenant.read("notify-send");
-        synced.exited(notice.contains("the table notes").into(), "");
-        notice
+        now(&tenant, "sync --notify").exited(code, "");
+        tenant.read("notify-send")
     };
     let add = "INSERT INTO notes (tenant_id, text) SELECT 1, 'awl' FROM generate_series(1, 40)";
     night(&format!("{add}; {add}"));
-    assert_eq!(notice(), "");
+    assert_eq!(notice(0), "");
     night("DELETE FROM notes WHERE tenant_id = 1");
-    assert!(notice().contains("the table notes"));
-    assert_eq!(notice(), "");
+    assert!(notice(1).contains("the table notes"));
+    assert_eq!(notice(1), "");
     night(&format!("{add}; {add}"));
-    assert!(notice().contains("lost data of notes"));
+    assert!(notice(0).contains("lost data of notes"));
     now(&tenant, "sync --accept-smaller").succeeded();
-    assert_eq!(notice(), "");
+    assert_eq!(notice(0), "");
 
     let foreign = Sandbox::new().read("home/identity.txt");
     tenant.write("home/identity.txt", foreign);
-    assert!(notice().contains("opens no delivery"));
-    assert_eq!(notice(), "");
+    assert!(notice(0).contains("opens no delivery"));
+    assert_eq!(notice(0), "");
 }
 
 #[test]

@@ -49,7 +49,8 @@ fn other_history_of_a_hosted_log_is_a_fork_and_an_older_bundle_is_none() {
     operator.run_at("-3d", &["run", "nightly"]).succeeded();
     let home = operator.path("tenants/acme");
     let log = |line: &str| ok(&operator, &format!("--home tenants/acme log {line}"));
-    log("bundle old.car");
+    let bundle = ["--home", "tenants/acme", "log", "bundle", "old.car"];
+    operator.run_at("-71h", &bundle).succeeded();
     undone(&home, || {
         grow(&home, &Action::SHARE, 2);
         log("bundle other.car");

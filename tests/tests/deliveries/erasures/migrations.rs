@@ -56,11 +56,8 @@ fn migrated(map: &str, change: &str, identifier: &str) -> Service {
 
 #[track_caller]
 fn assert_own_snapshot_warns(service: &Service, table: &str) {
-    let dump = service.ok(&["dump", "latest", table]);
-    assert!(
-        dump.stderr.contains("the erasure does not describe: 1"),
-        "{dump:?}"
-    );
+    let dump = service.server.run(&["dump", "latest", table]);
+    dump.exited(4, "the erasure does not describe: 1");
 }
 
 #[test]
