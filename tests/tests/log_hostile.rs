@@ -284,7 +284,7 @@ fn rejects_oversized_and_ignores_repeated_messages() {
     };
     parrot.send_raw(node, &frontiers(HEADS_PER_MESSAGE_MAX));
     let mut note = head(&b).to_string();
-    while note.len() < 2 * HEAD_SIZE_MAX {
+    while note.len() <= HEAD_SIZE_MAX {
         let line = note.lines().last().expect("a signature").to_owned();
         note.push_str(&format!("{line}\n"));
     }

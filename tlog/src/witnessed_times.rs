@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use protocol::{
     log::{
         checkpoint::{Checkpoint, Origin, UnverifiedCheckpoint},
-        cosignature::{self, CosignerKey},
+        cosignature::{self, COSIGNATURE_LENS, CosignerKey},
         policy::Policy,
         tree::Hash,
     },
@@ -14,12 +14,12 @@ use protocol::{
 };
 
 /// Unverified cosignature without its checkpoint, which a holder of the entries can compute.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cosignature {
     /// Size of the checkpoint.
     pub size: u64,
     /// Id of the key, time and signature, as in a signature line.
-    bytes: [u8; 76],
+    bytes: Vec<u8>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -51,8 +51,8 @@ impl Cosignature {
     }
 
     fn decode(size: u64, text: &str) -> Option<Self> {
-        let bytes = BASE64.decode(text.as_bytes()).ok()?.try_into().ok()?;
-        Some(Self { size, bytes })
+        let bytes = BASE64.decode(text.as_bytes()).ok()?;
+        COSIGNATURE_LENS.contains(&bytes.len()).then_some(Self { size, bytes })
     }
 
     /// Returns the time in milliseconds, if the key has signed the checkpoint.

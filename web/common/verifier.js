@@ -3,9 +3,9 @@
 // `trust` is `{ key, policy }`: a verifier key that does not come from the log's server, and optionally a witness policy.
 // Functions throw a `VerifyError` if they refuse their input.
 
-import { Cid, VerifyError, bigEndian, ensure, equal, join, sha256, toHex, toText, verifySignature } from './verifier/bytes.js';
+import { Cid, VerifyError, bigEndian, ensure, equal, join, sha256, toHex, toText, verifyMlDsa, verifySignature } from './verifier/bytes.js';
 import {
-  LOG, WITNESS, makeKey, parseCheckpoint, parseDisclosure, parseEntry, parseFork, parseKey, parsePolicy, parseProof, parseTile,
+  LOG, ML_DSA_WITNESS, WITNESS, makeKey, parseCheckpoint, parseDisclosure, parseEntry, parseFork, parseKey, parsePolicy, parseProof, parseTile,
 } from './verifier/formats.js';
 
 export { VerifyError, parseEntry, parseProof, verifySignature };
@@ -91,13 +91,13 @@ export async function verifyDisclosure(bytes, entry) {
 export async function verifyFork(text, keys) {
   const { kind, signers, statements, hashes } = parseFork(text);
   ensure(signers.every((signer) => keys.includes(signer)), 'another key signed the statements', 'other-key');
-  const [key, otherKey = key] = await Promise.all(signers.map((signer) => parseKey(signer, LOG, WITNESS)));
+  const [key, otherKey = key] = await Promise.all(signers.map((signer) => parseKey(signer, LOG, WITNESS, ML_DSA_WITNESS)));
   ensure(signers[0] !== signers[1] && key.name === otherKey.name && key.type === otherKey.type, 'the signers do not belong together');
   const [first, second] = statements.map((bytes) => (kind === 'entries' ? parseEntry(bytes) : parseCheckpoint(toText(bytes))));
   for (const [statement, signer] of [[first, key], [second, otherKey]]) {
     const isSigned = kind === 'entries'
       ? signer === key && key.type === LOG && await verifySignature(key.bytes, statement.message, statement.sig)
-      : statement.signatures.length === 1 && (key.type === WITNESS || key.name === statement.origin) && await isSignedBy(statement, signer);
+      : statement.signatures.length === 1 && (key.type !== LOG || key.name === statement.origin) && await isSignedBy(statement, signer);
     ensure(isSigned, 'the signer did not sign a statement');
   }
   ensure(await contradict(kind, first, second, hashes), 'the statements do not contradict each other');
@@ -208,13 +208,29 @@ async function trustedKey(checkpoint, trust) {
 }
 
 /** Returns false if a checkpoint has no signature line of a key. Throws if the first such line is wrong. */
-async function isSignedBy({ body, signatures }, key) {
+async function isSignedBy(checkpoint, key) {
+  const { body, signatures } = checkpoint;
   const bytes = signatures.find(({ name, id }) => name === key.name && id === key.id)?.bytes;
   if (!bytes) return false;
+  if (key.type === ML_DSA_WITNESS) {
+    const time = bytes.slice(0, 8);
+    ensure(bytes.length === 2428 && bytes[0] < 128 && time.some(Boolean), 'a signature of the checkpoint is malformed');
+    ensure(await verifyMlDsa(key.bytes, subtreeMessage(checkpoint, key.name, time), bytes.slice(8)), 'a signature of the checkpoint is wrong');
+    return true;
+  }
   ensure(key.type === LOG ? bytes.length === 64 : bytes.length === 72 && bytes[0] < 128, 'a signature of the checkpoint is malformed');
   const prefix = key.type === LOG ? '' : `cosignature/v1\ntime ${bigEndian(bytes.slice(0, 8))}\n`;
   ensure(await verifySignature(key.bytes, join(prefix, body), bytes.slice(-64)), 'a signature of the checkpoint is wrong');
   return true;
+}
+
+/** Returns what a key of ML-DSA-44 signs. */
+function subtreeMessage({ origin, size, root }, name, time) {
+  const counted = (text) => join([join(text).length], text);
+  ensure(join(name).length < 256 && join(origin).length < 256, 'a name in the checkpoint is too long');
+  const range = new Uint8Array(16);
+  new DataView(range.buffer).setBigUint64(8, BigInt(size));
+  return join('subtree/v1\n\0', counted(name), time, counted(origin), range, root);
 }
 
 async function hasQuorum(checkpoint, { policy }) {

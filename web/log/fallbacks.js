@@ -1,15 +1,30 @@
-// Hashes and signatures for browsers without WebCrypto, or without its Ed25519.
+// Hashes and signatures for browsers without WebCrypto, or without its Ed25519 or ML-DSA.
 
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToNumberLE, concatBytes, equalBytes } from '@noble/curves/utils.js';
 import { sha256, sha512 } from '@noble/hashes/sha2.js';
+import { ml_dsa44 as mlDsa44 } from '@noble/post-quantum/ml-dsa.js';
 import { fallbacks } from '../common/verifier/bytes.js';
 
 const { Point } = ed25519;
 
 /** Lets the verifier use this module wherever WebCrypto fails. */
 export function installFallbacks() {
-  Object.assign(fallbacks, { sha256, verify });
+  Object.assign(fallbacks, { sha256, verify, verifyMlDsa });
+}
+
+/**
+ * @param {Uint8Array} key
+ * @param {Uint8Array} message
+ * @param {Uint8Array} signature
+ */
+function verifyMlDsa(key, message, signature) {
+  try {
+    return mlDsa44.verify(signature, message, key);
+  } catch {
+    // The library throws for some malformed signatures.
+    return false;
+  }
 }
 
 /**

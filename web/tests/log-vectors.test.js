@@ -49,6 +49,14 @@ test('uses the time of the witnesses of a policy', async () => {
   assert.deepEqual([await verdict(unwitnessed), await verdict(unwitnessed, { key, policy })], ['valid', 'no-quorum']);
 });
 
+test('verifies a witness with ML-DSA-44, but only if it names a time', async () => {
+  const [policy, good, timeless] = ['policy.txt', 'checkpoint', 'checkpoint-without-time'].map((name) => Buffer.from(vector(`ml-dsa/${name}`)).toString());
+  const withCheckpoint = (text) => changed(({ root }) => (root.checkpoint = text));
+  assert.equal((await verifyBundle(withCheckpoint(good), { key, policy })).witnessed, 1767323060000);
+  const forged = `${good.slice(0, -100)}${good.at(-100) === 'A' ? 'B' : 'A'}${good.slice(-99)}`;
+  for (const text of [timeless, forged]) assert.equal(await verdict(withCheckpoint(text), { key, policy }), 'invalid');
+});
+
 test('gives the verdict of the program on forged bundles', async () => {
   const disclosure = () => decodeCbor(vector('log/disclosure.cbor'));
   const cases = [

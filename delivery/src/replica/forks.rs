@@ -190,7 +190,7 @@ impl Replica {
                     .count()
             });
         let has_signed =
-            |key: &VerifierKey| signers.iter().any(|signer| signer.public() == key.public());
+            |key: &VerifierKey| signers.iter().any(|signer| signer.public() == key.public().as_bytes());
         let weight = if keys.keys().take(stolen).any(has_signed) && !self.is_upheld() {
             Weight::StolenKey
         } else if signers[0] == signers[1] {

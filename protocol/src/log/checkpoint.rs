@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 
 use super::tree::{Hash, TREE_SIZE_MAX, empty_root};
 use crate::block::{Block, CODEC_RAW};
-use crate::note::{self, NoteError, SignatureLine, SignerKey, UnverifiedNote, VerifierKey};
+use crate::note::{self, NoteError, SignatureLine, SignerKey, TypedKey, UnverifiedNote, VerifierKey};
 
 /// Maximum size of a checkpoint with its signatures, in bytes. This is enough for 16 of the largest signatures.
 pub const CHECKPOINT_SIZE_MAX: usize = 128 << 10;
@@ -198,7 +198,7 @@ impl UnverifiedCheckpoint {
     }
 
     /// Returns the checkpoint with only the first signature of a key.
-    pub(super) fn only<const TYPE: u8>(&self, key: &SignerKey<TYPE>) -> Result<Self, NoteError> {
+    pub(super) fn only<K: TypedKey>(&self, key: &SignerKey<K>) -> Result<Self, NoteError> {
         Ok(Self {
             checkpoint: self.checkpoint.clone(),
             note: self.note.only(key)?,
@@ -253,7 +253,7 @@ impl SignedCheckpoint {
     ///
     /// # Errors
     /// Fails if there is no signature of the key.
-    pub fn only<const TYPE: u8>(&self, key: &SignerKey<TYPE>) -> Result<Self, NoteError> {
+    pub fn only<K: TypedKey>(&self, key: &SignerKey<K>) -> Result<Self, NoteError> {
         self.0.only(key).map(Self)
     }
 
@@ -268,9 +268,9 @@ impl SignedCheckpoint {
     }
 
     /// Replaces the signatures of a key by another line, without verifying it.
-    pub(super) fn replace<const TYPE: u8>(
+    pub(super) fn replace<K: TypedKey>(
         &mut self,
-        key: &SignerKey<TYPE>,
+        key: &SignerKey<K>,
         line: SignatureLine,
     ) -> Result<(), CheckpointError> {
         let mut note = self.0.note.without(key);

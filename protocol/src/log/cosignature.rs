@@ -1,17 +1,55 @@
 //! Cosignatures: statements of a witness that a checkpoint is consistent with all earlier ones that it has seen.
 //!
-//! This is version 1 with Ed25519 and a timestamp: see <https://c2sp.org/tlog-cosignature>.
+//! See <https://c2sp.org/tlog-cosignature>. This program verifies both types, and signs with Ed25519.
 
-use super::checkpoint::{Checkpoint, CheckpointError, SignedCheckpoint};
-use crate::note::{NoteError, SignatureLine, SignerKey, UnverifiedNote};
+use aws_lc_rs::signature::{ML_DSA_44, UnparsedPublicKey};
 
-/// Signature type of Ed25519 cosignatures with a timestamp.
-pub const TYPE_COSIGNATURE_V1: u8 = 4;
+use super::checkpoint::{Checkpoint, CheckpointError, SignedCheckpoint, UnverifiedCheckpoint};
+use crate::note::{
+    NoteError, PublicKey, SignatureLine, SignerKey, TYPE_ED25519, TypedKey, UnverifiedNote,
+};
+
+const TYPE_COSIGNATURE_V1: u8 = 4;
+const TYPE_ML_DSA_44: u8 = 6;
+/// Lengths of a key id, a time and a signature, with Ed25519 and with ML-DSA-44.
+pub const COSIGNATURE_LENS: [usize; 2] = [4 + 8 + 64, 4 + 8 + 2420];
 /// Latest possible time of a cosignature, in seconds since 1970.
 pub const COSIGNATURE_TIME_MAX_S: u64 = i64::MAX as u64;
 
 /// Public key of a witness.
-pub type CosignerKey = SignerKey<TYPE_COSIGNATURE_V1>;
+pub type CosignerKey = SignerKey<WitnessPublicKey>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WitnessPublicKey {
+    Ed25519(PublicKey),
+    MlDsa44(Box<[u8; 1312]>),
+}
+
+impl From<PublicKey> for WitnessPublicKey {
+    fn from(key: PublicKey) -> Self {
+        Self::Ed25519(key)
+    }
+}
+
+impl TypedKey for WitnessPublicKey {
+    fn decode(kind: u8, bytes: &[u8]) -> Result<Self, NoteError> {
+        match kind {
+            TYPE_COSIGNATURE_V1 => PublicKey::decode(TYPE_ED25519, bytes).map(Self::Ed25519),
+            TYPE_ML_DSA_44 => match bytes.try_into() {
+                Ok(key) => Ok(Self::MlDsa44(Box::new(key))),
+                Err(_) => Err(NoteError::Key("a key of ML-DSA-44 has 1,312 bytes")),
+            },
+            _ => Err(NoteError::Key("unexpected type")),
+        }
+    }
+
+    fn parts(&self) -> (u8, &[u8]) {
+        match self {
+            Self::Ed25519(key) => (TYPE_COSIGNATURE_V1, key.as_bytes()),
+            Self::MlDsa44(key) => (TYPE_ML_DSA_44, &key[..]),
+        }
+    }
+}
 
 /// Errors of creating and verifying cosignatures.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -43,7 +81,7 @@ pub fn cosign(
 ) -> Result<SignatureLine, CosignatureError> {
     let message = message(&checkpoint.to_string(), time_s)?;
     let signature = sign(&message);
-    if !key.public().has_signed(&message, &signature) {
+    if !matches!(key.public(), WitnessPublicKey::Ed25519(key) if key.has_signed(&message, &signature)) {
         return Err(NoteError::Wrong(key.name().to_owned()).into());
     }
     let signature = [&time_s.to_be_bytes()[..], &signature].concat();
@@ -56,10 +94,17 @@ pub fn verify(note: &UnverifiedNote, key: &CosignerKey) -> Result<u64, Cosignatu
     let signature = note.signature_of(key)?.split_first_chunk();
     let (time_s, signature) = signature.ok_or_else(wrong)?;
     let time_s = u64::from_be_bytes(*time_s);
-    if !key
-        .public()
-        .has_signed(&message(note.text_unverified(), time_s)?, signature)
-    {
+    let is_signed = match key.public() {
+        WitnessPublicKey::Ed25519(public) => {
+            public.has_signed(&message(note.text_unverified(), time_s)?, signature)
+        }
+        WitnessPublicKey::MlDsa44(public) => {
+            let checkpoint = UnverifiedCheckpoint::parse(note.only(key)?.to_string().as_bytes())?;
+            let message = subtree_message(checkpoint.checkpoint_unverified(), key.name(), time_s)?;
+            UnparsedPublicKey::new(&ML_DSA_44, &public[..]).verify(&message, signature).is_ok()
+        }
+    };
+    if !is_signed {
         return Err(wrong().into());
     }
     Ok(time_s)
@@ -89,13 +134,34 @@ fn message(text: &str, time_s: u64) -> Result<Vec<u8>, CosignatureError> {
     Ok(format!("cosignature/v1\ntime {time_s}\n{text}").into_bytes())
 }
 
+/// Returns what a key of ML-DSA-44 signs. The time 0 would mean that the witness says nothing about when it saw the checkpoint.
+fn subtree_message(checkpoint: &Checkpoint, name: &str, time_s: u64) -> Result<Vec<u8>, CosignatureError> {
+    if !(1..=COSIGNATURE_TIME_MAX_S).contains(&time_s) {
+        return Err(CosignatureError::Time { time_s });
+    }
+    let counted = |text: &str| match u8::try_from(text.len()) {
+        Ok(len) => Ok([&[len], text.as_bytes()].concat()),
+        Err(_) => Err(NoteError::Key("the name has more than 255 bytes")),
+    };
+    Ok([
+        &b"subtree/v1\n\0"[..],
+        &counted(name)?,
+        &time_s.to_be_bytes(),
+        &counted(checkpoint.origin().as_str())?,
+        &0u64.to_be_bytes(),
+        &checkpoint.size().to_be_bytes(),
+        checkpoint.root(),
+    ]
+    .concat())
+}
+
 #[cfg(test)]
 mod tests {
     use ed25519_dalek::{Signer, SigningKey};
 
     use super::*;
     use crate::{
-        log::checkpoint::{Origin, SignedCheckpoint, UnverifiedCheckpoint},
+        log::{checkpoint::Origin, policy::Policy},
         note::VerifierKey,
     };
 
@@ -193,10 +259,27 @@ mod tests {
         assert_eq!(verified("text\n", &good), time);
         // A signature of the other type belongs to another key.
         let plain =
-            VerifierKey::new("witness.example/2", witness(2).public().as_bytes()).expect("a key");
+            VerifierKey::new("witness.example/2", secret(2).verifying_key().as_bytes()).expect("a key");
         assert_ne!(plain.id(), witness(2).id());
         assert!(plain.to_string().parse::<CosignerKey>().is_err());
         assert_eq!(witness(2).to_string().parse(), Ok(witness(2)));
+    }
+
+    /// `@noble/post-quantum` has signed the vectors.
+    #[test]
+    fn verifies_ml_dsa_44_only_with_its_checkpoint_and_a_time() {
+        let policy = include_bytes!("../../../tests/vectors/ml-dsa/policy.txt");
+        let policy = Policy::parse(policy).expect("a policy");
+        let key = &policy.witnesses()[0].key;
+        assert_eq!(key.to_string().parse().as_ref(), Ok(key));
+        let verified = |note: &str| verify(&UnverifiedNote::parse(note.as_bytes()).expect("a note"), key);
+        let good = include_str!("../../../tests/vectors/ml-dsa/checkpoint");
+        assert_eq!(verified(good), Ok(1_767_323_060));
+        let wrong = Err(NoteError::Wrong(key.name().to_owned()).into());
+        assert_eq!(verified(&good.replacen("\n8\n", "\n9\n", 1)), wrong);
+        assert_eq!(verified(&good.replacen("souverain/", "other/", 1)), wrong);
+        let timeless = include_str!("../../../tests/vectors/ml-dsa/checkpoint-without-time");
+        assert_eq!(verified(timeless), Err(CosignatureError::Time { time_s: 0 }));
     }
 
     #[test]

@@ -82,29 +82,55 @@ impl PublicKey {
     }
 }
 
-/// Name and Ed25519 public key of a signer. `TYPE` is the signature type.
+/// Public key of a signer, with the type of its signatures.
+pub trait TypedKey: Sized {
+    fn decode(kind: u8, bytes: &[u8]) -> Result<Self, NoteError>;
+
+    /// Returns the type and the bytes.
+    fn parts(&self) -> (u8, &[u8]);
+}
+
+impl TypedKey for PublicKey {
+    fn decode(kind: u8, bytes: &[u8]) -> Result<Self, NoteError> {
+        if kind != TYPE_ED25519 {
+            return Err(NoteError::Key("unexpected type"));
+        }
+        let short = |_| NoteError::Key("the key does not have 32 bytes");
+        Self::new(bytes.try_into().map_err(short)?)
+    }
+
+    fn parts(&self) -> (u8, &[u8]) {
+        (TYPE_ED25519, self.as_bytes())
+    }
+}
+
+/// Name and public key of a signer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SignerKey<const TYPE: u8> {
+pub struct SignerKey<K> {
     name: String,
-    key: PublicKey,
+    key: K,
 }
 
 /// Key that verifies signed notes.
-pub type VerifierKey = SignerKey<TYPE_ED25519>;
+pub type VerifierKey = SignerKey<PublicKey>;
 
-impl<const TYPE: u8> SignerKey<TYPE> {
-    /// Creates a key with a name.
+impl<K: TypedKey> SignerKey<K> {
+    /// Creates an Ed25519 key with a name.
     ///
     /// # Errors
     /// Fails if the name is empty or contains a space or a plus sign, or if the key is invalid.
-    pub fn new(name: &str, key: &[u8; 32]) -> Result<Self, NoteError> {
+    pub fn new(name: &str, key: &[u8; 32]) -> Result<Self, NoteError> where K: From<PublicKey> {
+        Self::named(name, PublicKey::new(key)?.into())
+    }
+
+    fn named(name: &str, key: K) -> Result<Self, NoteError> {
         let bad = |c: char| c == '+' || c.is_whitespace() || c.is_control();
         if name.is_empty() || name.contains(bad) {
             return Err(NoteError::Key("the name is invalid"));
         }
         Ok(Self {
             name: name.to_owned(),
-            key: PublicKey::new(key)?,
+            key,
         })
     }
 
@@ -114,31 +140,33 @@ impl<const TYPE: u8> SignerKey<TYPE> {
     }
 
     #[must_use]
-    pub fn public(&self) -> &PublicKey {
+    pub fn public(&self) -> &K {
         &self.key
     }
 
     /// Returns the first four bytes of a hash over name, type and key, which distinguish keys with the same name.
     #[must_use]
     pub fn id(&self) -> [u8; 4] {
+        let (kind, bytes) = self.key.parts();
         let hash = Sha256::new()
             .chain_update(&self.name)
-            .chain_update([b'\n', TYPE])
-            .chain_update(self.key.as_bytes())
+            .chain_update([b'\n', kind])
+            .chain_update(bytes)
             .finalize();
         [hash[0], hash[1], hash[2], hash[3]]
     }
 }
 
-impl<const TYPE: u8> fmt::Display for SignerKey<TYPE> {
+impl<K: TypedKey> fmt::Display for SignerKey<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let id = u32::from_be_bytes(self.id());
-        let key = [&[TYPE], self.key.as_bytes().as_slice()].concat();
+        let (kind, bytes) = self.key.parts();
+let key = [&[kind], bytes].concat();
         write!(f, "{}+{id:08x}+{}", self.name, BASE64.encode(&key))
     }
 }
 
-impl<const TYPE: u8> FromStr for SignerKey<TYPE> {
+impl<K: TypedKey> FromStr for SignerKey<K> {
     type Err = NoteError;
 
     fn from_str(text: &str) -> Result<Self, NoteError> {
@@ -147,14 +175,8 @@ impl<const TYPE: u8> FromStr for SignerKey<TYPE> {
             return Err(NoteError::Key("not NAME+HASH+KEY"));
         };
         let key = decode_base64(key).ok_or(NoteError::Key("not in Base64"))?;
-        let key = match key.split_first() {
-            Some((&kind, key)) if kind == TYPE => key.try_into(),
-            _ => return Err(NoteError::Key("unexpected type")),
-        };
-        let key = Self::new(
-            name,
-            key.map_err(|_| NoteError::Key("the key does not have 32 bytes"))?,
-        )?;
+        let (&kind, bytes) = key.split_first().ok_or(NoteError::Key("it is empty"))?;
+        let key = Self::named(name, K::decode(kind, bytes)?)?;
         let said = HEXLOWER_PERMISSIVE.decode(id.as_bytes());
         if said.as_deref() != Ok(&key.id()[..]) {
             return Err(NoteError::Key("the hash does not match"));

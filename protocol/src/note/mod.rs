@@ -9,7 +9,7 @@ use std::fmt;
 
 use data_encoding::BASE64;
 
-pub use key::{PublicKey, SignerKey, TYPE_ED25519, VerifierKey};
+pub use key::{PublicKey, SignerKey, TYPE_ED25519, TypedKey, VerifierKey};
 
 /// Maximum size of a note in bytes, the same as in `sumdb/note` of Go.
 pub const NOTE_SIZE_MAX: usize = 1_000_000;
@@ -113,9 +113,9 @@ impl UnverifiedNote {
     }
 
     /// Returns the first signature with the name and hash of a key. Later ones are ignored.
-    pub(crate) fn signature_of<const TYPE: u8>(
+    pub(crate) fn signature_of<K: TypedKey>(
         &self,
-        key: &SignerKey<TYPE>,
+        key: &SignerKey<K>,
     ) -> Result<&[u8], NoteError> {
         let line = self.signatures.iter().find(|line| line.is_of(key));
         let line = line.ok_or_else(|| NoteError::Unsigned(key.name().to_owned()))?;
@@ -123,7 +123,7 @@ impl UnverifiedNote {
     }
 
     /// Returns the note with only the first signature of a key.
-    pub(crate) fn only<const TYPE: u8>(&self, key: &SignerKey<TYPE>) -> Result<Self, NoteError> {
+    pub(crate) fn only<K: TypedKey>(&self, key: &SignerKey<K>) -> Result<Self, NoteError> {
         let signature = self.signature_of(key)?;
         Ok(Self {
             text: self.text.clone(),
@@ -132,7 +132,7 @@ impl UnverifiedNote {
     }
 
     /// Returns the note without the signatures of a key.
-    pub(crate) fn without<const TYPE: u8>(&self, key: &SignerKey<TYPE>) -> Self {
+    pub(crate) fn without<K: TypedKey>(&self, key: &SignerKey<K>) -> Self {
         let others = self.signatures.iter().filter(|line| !line.is_of(key));
         Self {
             text: self.text.clone(),
@@ -178,7 +178,7 @@ impl fmt::Display for UnverifiedNote {
 
 impl SignatureLine {
     /// Creates the line for a signature of a key.
-    pub(crate) fn new<const TYPE: u8>(key: &SignerKey<TYPE>, signature: &[u8]) -> Self {
+    pub(crate) fn new<K: TypedKey>(key: &SignerKey<K>, signature: &[u8]) -> Self {
         Self {
             name: key.name().to_owned(),
             id: key.id(),
@@ -187,7 +187,7 @@ impl SignatureLine {
     }
 
     /// Returns true if the line has the name and hash of a key.
-    fn is_of<const TYPE: u8>(&self, key: &SignerKey<TYPE>) -> bool {
+    fn is_of<K: TypedKey>(&self, key: &SignerKey<K>) -> bool {
         self.name == key.name() && self.id == key.id()
     }
 

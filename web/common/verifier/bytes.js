@@ -123,6 +123,14 @@ export function isStrongPoint(bytes) {
   return y < FIELD_PRIME && !SMALL_ORDER_Y.includes(y);
 }
 
+/** Returns true if a signature of ML-DSA-44 is valid. Throws if the browser lacks that algorithm. */
+export async function verifyMlDsa(key, message, signature) {
+  if (fallbacks.verifyMlDsa) return fallbacks.verifyMlDsa(key, message, signature);
+  const imported = await webCrypto().importKey('raw-public', key, 'ML-DSA-44', false, ['verify']).catch(() => undefined);
+  ensure(imported, 'this browser cannot check ML-DSA-44 signatures', 'unsupported');
+  return webCrypto().verify('ML-DSA-44', imported, signature, message);
+}
+
 /** Returns true if an Ed25519 signature passes the strict check. Throws if the browser has no Ed25519. */
 export async function verifySignature(key, message, signature) {
   if (signature.length !== 64 || littleEndian(signature.slice(32)) >= GROUP_ORDER) return false;

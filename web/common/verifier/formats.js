@@ -3,7 +3,7 @@
 import { Cid, VerifyError, decodeCbor, ensure, equal, fromBase64, isStrongPoint, join, sha256, toHex } from './bytes.js';
 
 /** Types of verifier keys. */
-export const [LOG, WITNESS] = [1, 4];
+export const [LOG, WITNESS, ML_DSA_WITNESS] = [1, 4, 6];
 const ENTRY_SIZE_MAX = 4094;
 const TEXT_SIZE_MAX = 131072;
 const SIGNATURES_MAX = 100;
@@ -81,11 +81,12 @@ export async function makeKey(name, type, bytes) {
 
 /** Parses a verifier key of one of the given types. */
 export async function parseKey(text, ...types) {
-  const [, name, id, encoded] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/]{44})$/.exec(text.trim()) ?? [];
+  const [, name, id, encoded] = /^([^\s+]+)\+([0-9a-f]{8})\+([A-Za-z0-9+/]{44}|[A-Za-z0-9+/]{1751}=)$/.exec(text.trim()) ?? [];
   ensure(name, 'the key is malformed', 'bad-key');
   const bytes = fromBase64(encoded);
   const key = await makeKey(name, bytes[0], bytes.slice(1));
-  ensure(key.id === id && types.includes(key.type) && isStrongPoint(key.bytes), 'the key is invalid', 'bad-key');
+  const isUsable = key.type === ML_DSA_WITNESS ? key.bytes.length === 1312 : key.bytes.length === 32 && isStrongPoint(key.bytes);
+  ensure(key.id === id && types.includes(key.type) && isUsable, 'the key is invalid', 'bad-key');
   return key;
 }
 
@@ -144,7 +145,7 @@ async function readPolicyLine(policy, [keyword, ...words]) {
   if (keyword === 'log' && [1, 2].includes(words.length)) {
     add(logs, await parseKey(words[0], LOG));
   } else if (keyword === 'witness' && [2, 3].includes(words.length)) {
-    add(witnesses, await parseKey(words[1], WITNESS), words[0]);
+    add(witnesses, await parseKey(words[1], WITNESS, ML_DSA_WITNESS), words[0]);
   } else if (keyword === 'group') {
     const members = words.slice(2).map(find);
     const needed = new Map([['all', members.length], ['any', 1]]).get(words[1]) ?? parseNumber(words[1]);

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Number of cosignatures or names in one block.
-const LIST_LEN: usize = 2048;
+const LIST_LEN: usize = 256;
 
 /// Content of a bundle that the operator chooses.
 #[derive(Clone, Debug, Default)]

@@ -18,7 +18,7 @@ use super::{
     keys::KeyHistory,
     tree::{self, Hash, TreeError},
 };
-use crate::note::{NoteError, PublicKey, VerifierKey};
+use crate::note::{NoteError, TypedKey, VerifierKey};
 
 pub use encoding::{FORK_HEADER, FORK_SIZE_MAX};
 
@@ -70,11 +70,12 @@ pub enum Signer {
 }
 
 impl Signer {
+    /// Returns the bytes of the public key.
     #[must_use]
-    pub fn public(&self) -> &PublicKey {
+    pub fn public(&self) -> &[u8] {
         match self {
-            Self::Log(key) => key.public(),
-            Self::Witness(key) => key.public(),
+            Self::Log(key) => key.public().as_bytes(),
+            Self::Witness(key) => key.public().parts().1,
         }
     }
 

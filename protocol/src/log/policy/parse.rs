@@ -6,7 +6,7 @@ use super::{
     GROUPS_MAX, Group, LOGS_MAX, Member, POLICY_SIZE_MAX, Policy, PolicyError, PolicyLog,
     PolicyWitness, WITNESSES_MAX,
 };
-use crate::note::SignerKey;
+use crate::{log::cosignature::CosignerKey, note::{SignerKey, TypedKey, VerifierKey}};
 
 /// Quorum that requires no witnesses.
 const NONE: &[u8] = b"none";
@@ -77,7 +77,7 @@ impl Reader {
 
     fn log(&mut self, key: &[u8], url: Option<&&[u8]>, line: usize) -> Result<(), PolicyError> {
         let wrong = |reason| PolicyError::Line { line, reason };
-        let key = parse_key(key, line)?;
+        let key: VerifierKey = parse_key(key, line)?;
         if self.logs.len() >= LOGS_MAX {
             return Err(wrong("too many logs"));
         }
@@ -97,7 +97,7 @@ impl Reader {
         line: usize,
     ) -> Result<(), PolicyError> {
         let wrong = |reason| PolicyError::Line { line, reason };
-        let key: SignerKey<_> = parse_key(key, line)?;
+        let key: CosignerKey = parse_key(key, line)?;
         let mut before = self.witnesses.iter();
         if before.any(|witness| witness.key.public() == key.public()) {
             return Err(wrong("another witness has the same key"));
@@ -164,7 +164,7 @@ impl Reader {
     }
 }
 
-fn parse_key<const TYPE: u8>(key: &[u8], line: usize) -> Result<SignerKey<TYPE>, PolicyError> {
+fn parse_key<K: TypedKey>(key: &[u8], line: usize) -> Result<SignerKey<K>, PolicyError> {
     let text = std::str::from_utf8(key).map_err(|_| PolicyError::Line {
         line,
         reason: "the key is not UTF-8",

@@ -6,9 +6,8 @@ use crate::log::fork::FORK_HEADER;
 pub const MESSAGE_SIZE_MAX: usize = 2 << 20;
 /// Maximum size of a gossip message in bytes, which contains a checkpoint or a fork proof.
 pub const GOSSIP_SIZE_MAX: usize = 32 << 10;
-/// Maximum size of a checkpoint with its signatures in a message, in bytes. This is enough for about 50
-/// cosignatures.
-pub const HEAD_SIZE_MAX: usize = 8 << 10;
+/// Maximum size of a checkpoint with its signatures in a message, in bytes. This is enough for four cosignatures with ML-DSA-44.
+pub const HEAD_SIZE_MAX: usize = 16 << 10;
 /// Maximum size of a fork proof in a message, in bytes. This is enough for two entries of maximum size.
 pub const FORK_MESSAGE_SIZE_MAX: usize = (16 << 10) + FORK_HEADER.len();
 /// Maximum number of checkpoints in a message.
