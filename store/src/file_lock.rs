@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 pub struct FileLock {
     // The lease commits when it ends, so it has to end before the next process can write.
     _lease: Lease,
-    file: File,
+    held: locks::Held,
 }
 
 impl FileLock {
@@ -33,10 +33,11 @@ impl FileLock {
         if !lock_here(&file, access, wait)? {
             return Ok(None);
         }
+        let held = locks::Held::new(file);
         let lease = backing::lease(path, access, wait)?;
         Ok(lease.map(|lease| Self {
             _lease: lease,
-            file,
+            held,
         }))
     }
 
@@ -49,7 +50,7 @@ impl FileLock {
     /// Returns the open file. Other servers do not see its content.
     #[must_use]
     pub fn file(&self) -> &File {
-        &self.file
+        self.held.file()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Locks between commands that must not run at the same time, but need the store only for a part of their work.
 
 use std::{
-    fs::File,
     io,
     path::Path,
     thread,
@@ -12,7 +11,7 @@ use store::{
     backing::{Access, Wait},
     file_lock::{FileLock, try_lock},
 };
-use system::locks;
+use system::locks::{self, Held};
 
 use super::Session;
 use crate::{Error, ErrorCode};
@@ -30,10 +29,10 @@ impl Session {
     }
 
     /// Locks a file like [`Self::take_lock`], but excludes only the processes of this machine.
-    pub fn lock(&self, path: &Path, other: &str) -> Result<File, Error> {
+    pub fn lock(&self, path: &Path, other: &str) -> Result<Held, Error> {
         self.wait_for(path, other, || {
             let (file, is_locked) = try_lock(path)?;
-            Ok(is_locked.then_some(file))
+            Ok(is_locked.then(|| Held::new(file)))
         })
     }
 
@@ -48,8 +47,8 @@ impl Session {
         Ok(())
     }
 
-    /// Waits until no other command uses a home, and keeps them away until the returned directory is closed.
-    pub(crate) fn lock_home(&self, home: &Path) -> Result<File, Error> {
+    /// Waits until no other command uses a home, and keeps them away until the result is dropped.
+    pub(crate) fn lock_home(&self, home: &Path) -> Result<Held, Error> {
         // Otherwise this session would wait for itself.
         self.used_home.take();
         let lock = || try_lock_directory(home, Access::Exclusive);
@@ -87,7 +86,6 @@ impl Session {
     }
 }
 
-fn try_lock_directory(path: &Path, access: Access) -> io::Result<Option<File>> {
-    let directory = locks::open_directory(path)?;
-    Ok(locks::try_lock(&directory, access)?.then_some(directory))
+fn try_lock_directory(path: &Path, access: Access) -> io::Result<Option<Held>> {
+    Held::try_take(locks::open_directory(path)?, access)
 }

@@ -66,7 +66,7 @@ pub(crate) use self::{
 pub struct Session {
     home: Option<PathBuf>,
     /// Directory of the home, with a shared lock.
-    used_home: RefCell<Option<File>>,
+    used_home: RefCell<Option<system::locks::Held>>,
     /// Members whose names the output shows.
     labelled: OnceCell<Federation>,
     environment: OnceCell<Environment>,

@@ -22,6 +22,36 @@ pub enum Access {
     Exclusive,
 }
 
+/// Locked file that releases its lock when it is dropped.
+///
+/// Closing it would not be enough: while another thread starts a program, that process has a copy of each open file.
+#[derive(Debug)]
+pub struct Held(File);
+
+impl Held {
+    /// Takes over a file that is locked.
+    #[must_use]
+    pub fn new(file: File) -> Self {
+        Self(file)
+    }
+
+    /// Returns `None` if another lock is in the way.
+    pub fn try_take(file: File, access: Access) -> io::Result<Option<Self>> {
+        Ok(try_lock(&file, access)?.then(|| Self(file)))
+    }
+
+    #[must_use]
+    pub fn file(&self) -> &File {
+        &self.0
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        unlock(&self.0);
+    }
+}
+
 /// Waits for a lock.
 pub fn lock(file: &File, access: Access) -> io::Result<()> {
     Ok(os::lock(file, access, Wait::Yes)?)
@@ -68,6 +98,17 @@ mod tests {
         assert_eq!(fs::read(&path).expect("reads"), b"holder");
         drop(first);
         lock(&second, Access::Exclusive).expect("locks");
+    }
+
+    #[test]
+    fn held_lock_ends_although_a_copy_of_its_file_is_open() {
+        let directory = tempfile::tempdir().expect("creates");
+        let take = || Held::try_take(open_directory(directory.path())?, Access::Exclusive);
+        let held = take().expect("tries").expect("is free");
+        let _copy = held.file().try_clone().expect("copies");
+        assert!(take().expect("tries").is_none());
+        drop(held);
+        assert!(take().expect("tries").is_some());
     }
 
     #[test]

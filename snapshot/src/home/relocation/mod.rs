@@ -15,7 +15,7 @@ mod journal;
 mod tests;
 
 use std::{
-    fs::{self, File},
+    fs,
     io,
     path::{Path, PathBuf},
 };
@@ -50,7 +50,7 @@ pub struct Relocation {
     /// True if an interrupted move has reached step 3.
     is_moved: bool,
     /// Parent of the new directory. Its lock keeps other moves away.
-    _parent: File,
+    _parent: locks::Held,
 }
 
 impl Relocation {
@@ -208,7 +208,7 @@ fn refusal(to: &Path, reason: &'static str) -> HomeError {
     HomeError::Destination { path, reason }
 }
 
-fn lock_parent(to: &Path) -> Result<File, HomeError> {
+fn lock_parent(to: &Path) -> Result<locks::Held, HomeError> {
     if to.ancestors().skip(1).any(is_home) {
         return Err(refusal(to, "it is inside a home"));
     }
@@ -216,9 +216,9 @@ fn lock_parent(to: &Path) -> Result<File, HomeError> {
     let parent = to.parent().filter(|parent| parent.is_dir());
     let parent = parent.ok_or_else(|| refusal(to, "its parent directory does not exist"))?;
     let opened = locks::open_directory(parent).map_err(|cause| io_error("open", parent, cause))?;
-    match locks::try_lock(&opened, Access::Exclusive) {
-        Ok(true) => Ok(opened),
-        Ok(false) => Err(refusal(to, "another move uses its parent directory")),
+    match locks::Held::try_take(opened, Access::Exclusive) {
+        Ok(Some(held)) => Ok(held),
+        Ok(None) => Err(refusal(to, "another move uses its parent directory")),
         Err(errno) => Err(io_error("lock", parent, errno)),
     }
 }
