@@ -52,7 +52,9 @@ impl Cosignature {
 
     fn decode(size: u64, text: &str) -> Option<Self> {
         let bytes = BASE64.decode(text.as_bytes()).ok()?;
-        COSIGNATURE_LENS.contains(&bytes.len()).then_some(Self { size, bytes })
+        COSIGNATURE_LENS
+            .contains(&bytes.len())
+            .then_some(Self { size, bytes })
     }
 
     /// Returns the time in milliseconds, if the key has signed the checkpoint.

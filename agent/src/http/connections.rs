@@ -230,6 +230,11 @@ impl Connection {
 }
 
 impl Client {
+    #[must_use]
+    pub fn network(&self) -> Network {
+        self.network
+    }
+
     /// Keeps the connection open. Call this when the whole request has arrived.
     pub fn busy(self) -> Busy {
         if let Some(entry) = self.connections.open().connections.get_mut(&self.id) {

@@ -6,14 +6,15 @@
 pub mod connections;
 pub mod gateway;
 pub mod limits;
+pub mod listener;
 mod log;
 mod quota;
-pub mod requests;
+mod requests;
 mod responses;
 #[cfg(test)]
 mod test_witness;
 mod witness;
-pub mod write_timeout;
+mod write_timeout;
 
 use std::{
     io,
@@ -23,20 +24,15 @@ use std::{
     sync::Arc,
 };
 
-use connections::{Client, Connection, Connections};
+use connections::{Client, Connections};
 use gateway::Gateway;
 use hyper::{Method, Request, Response, body::Incoming};
-use limits::{ACCEPT_RETRY_DELAY, STEP_TIMEOUT};
 use log::Logs;
 use network::{cosign_queue::CosignQueue, node::Budget, shared_blocks::SharedBlocks};
 use protocol::{gateway::Refusal, log::cosignature::CosignerKey};
 use responses::{Body, error_response};
-use tokio::{
-    net::{TcpListener, TcpStream},
-    task::JoinSet,
-};
+use tokio::{net::TcpListener, task::JoinSet};
 use witness::Witness;
-use write_timeout::WriteTimeoutStream;
 
 const WRONG_METHOD: Refusal = Refusal {
     status: 405,
@@ -132,51 +128,22 @@ impl Server {
 
     /// Serves requests for as long as it is polled. Dropping the future closes all connections.
     pub(crate) async fn serve(&self) {
-        let connections = Arc::new(Connections::default());
-        let mut tasks = JoinSet::new();
-        loop {
-            let accepted = tokio::select! {
-                accepted = self.listener.accept() => accepted,
-                Some(_) = tasks.join_next() => continue,
-            };
-            let (stream, from) = match accepted {
-                Ok(accepted) => accepted,
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept an HTTP connection");
-                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-                    continue;
-                }
-            };
-            let Some(connection) = connections.accept(from.ip()) else {
-                tracing::debug!(%from, "refused an HTTP connection: too many are open");
-                continue;
-            };
-            tasks.spawn(serve(stream, connection, self.routes.clone()));
-        }
+        let (connections, routes) = (Connections::default(), self.routes.clone());
+        listener::serve(
+            &self.listener,
+            None,
+            connections,
+            routes,
+            &mut JoinSet::new(),
+        )
+        .await;
     }
 }
 
-async fn serve(stream: TcpStream, connection: Connection, routes: Arc<Routes>) {
-    // Send small responses without delay.
-    let _ = stream.set_nodelay(true);
-    let stream = WriteTimeoutStream::new(stream, STEP_TIMEOUT);
-    let answer = |asked| {
-        let (routes, client) = (routes.clone(), connection.client());
-        async move { routes.answer(asked, client).await }
-    };
-    let serving = requests::answer_all(stream, answer);
-    tokio::select! {
-        ended = serving => {
-            if let Err(error) = ended {
-                tracing::debug!(%error, "an HTTP connection failed");
-            }
-        }
-        () = connection.closed() => tracing::debug!("closed an HTTP connection to make room for another one"),
-    }
-}
+impl listener::Responder for Routes {
+    type Body = Body;
 
-impl Routes {
-    async fn answer(&self, asked: Request<Incoming>, client: Client) -> Response<Body> {
+    async fn respond(self: Arc<Self>, asked: Request<Incoming>, client: Client) -> Response<Body> {
         let path = asked.uri().path();
         let of_witness = path.starts_with(witness::PREFIX);
         if let Some(witness) = self.witness.as_ref().filter(|_| of_witness) {

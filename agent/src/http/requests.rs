@@ -39,7 +39,7 @@ struct Timed<S> {
 }
 
 /// Answers requests until the connection ends.
-pub fn answer_all<B, F>(
+pub(super) fn answer_all<B, F>(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     answer: impl Fn(Request<Incoming>) -> F + Send,
 ) -> impl Future<Output = hyper::Result<()>> + Send

@@ -18,7 +18,7 @@ use super::limits::{STEP_SIZE, UNSENT_SIZE_MAX};
 
 /// TCP stream that fails with [`io::ErrorKind::TimedOut`] if a step of a response is not taken in time.
 #[derive(Debug)]
-pub struct WriteTimeoutStream {
+pub(super) struct WriteTimeoutStream {
     stream: TcpStream,
     progress: StepProgress,
     /// Wakes the task at the deadline of the step.
@@ -61,7 +61,7 @@ impl StepProgress {
 
 impl WriteTimeoutStream {
     /// Wraps a stream whose client has to take each step of [`STEP_SIZE`] within `step_wait`.
-    pub fn new(stream: TcpStream, step_wait: Duration) -> Self {
+    pub(super) fn new(stream: TcpStream, step_wait: Duration) -> Self {
         if let Err(error) = limit_unsent(&stream) {
             tracing::debug!(%error, "cannot limit the unsent data of an HTTP connection");
         }

@@ -189,8 +189,11 @@ impl Replica {
                     .filter(|index| (1..=*last).contains(*index))
                     .count()
             });
-        let has_signed =
-            |key: &VerifierKey| signers.iter().any(|signer| signer.public() == key.public().as_bytes());
+        let has_signed = |key: &VerifierKey| {
+            signers
+                .iter()
+                .any(|signer| signer.public() == key.public().as_bytes())
+        };
         let weight = if keys.keys().take(stolen).any(has_signed) && !self.is_upheld() {
             Weight::StolenKey
         } else if signers[0] == signers[1] {

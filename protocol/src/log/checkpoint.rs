@@ -8,7 +8,9 @@ use data_encoding::BASE64;
 
 use super::tree::{Hash, TREE_SIZE_MAX, empty_root};
 use crate::block::{Block, CODEC_RAW};
-use crate::note::{self, NoteError, SignatureLine, SignerKey, TypedKey, UnverifiedNote, VerifierKey};
+use crate::note::{
+    self, NoteError, SignatureLine, SignerKey, TypedKey, UnverifiedNote, VerifierKey,
+};
 
 /// Maximum size of a checkpoint with its signatures, in bytes. This is enough for 16 of the largest signatures.
 pub const CHECKPOINT_SIZE_MAX: usize = 128 << 10;

@@ -81,7 +81,8 @@ pub fn cosign(
 ) -> Result<SignatureLine, CosignatureError> {
     let message = message(&checkpoint.to_string(), time_s)?;
     let signature = sign(&message);
-    if !matches!(key.public(), WitnessPublicKey::Ed25519(key) if key.has_signed(&message, &signature)) {
+    if !matches!(key.public(), WitnessPublicKey::Ed25519(key) if key.has_signed(&message, &signature))
+    {
         return Err(NoteError::Wrong(key.name().to_owned()).into());
     }
     let signature = [&time_s.to_be_bytes()[..], &signature].concat();
@@ -101,7 +102,9 @@ pub fn verify(note: &UnverifiedNote, key: &CosignerKey) -> Result<u64, Cosignatu
         WitnessPublicKey::MlDsa44(public) => {
             let checkpoint = UnverifiedCheckpoint::parse(note.only(key)?.to_string().as_bytes())?;
             let message = subtree_message(checkpoint.checkpoint_unverified(), key.name(), time_s)?;
-            UnparsedPublicKey::new(&ML_DSA_44, &public[..]).verify(&message, signature).is_ok()
+            UnparsedPublicKey::new(&ML_DSA_44, &public[..])
+                .verify(&message, signature)
+                .is_ok()
         }
     };
     if !is_signed {
@@ -135,7 +138,11 @@ fn message(text: &str, time_s: u64) -> Result<Vec<u8>, CosignatureError> {
 }
 
 /// Returns what a key of ML-DSA-44 signs. The time 0 would mean that the witness says nothing about when it saw the checkpoint.
-fn subtree_message(checkpoint: &Checkpoint, name: &str, time_s: u64) -> Result<Vec<u8>, CosignatureError> {
+fn subtree_message(
+    checkpoint: &Checkpoint,
+    name: &str,
+    time_s: u64,
+) -> Result<Vec<u8>, CosignatureError> {
     if !(1..=COSIGNATURE_TIME_MAX_S).contains(&time_s) {
         return Err(CosignatureError::Time { time_s });
     }
@@ -258,8 +265,8 @@ mod tests {
         let time = Err(CosignatureError::Time { time_s });
         assert_eq!(verified("text\n", &good), time);
         // A signature of the other type belongs to another key.
-        let plain =
-            VerifierKey::new("witness.example/2", secret(2).verifying_key().as_bytes()).expect("a key");
+        let plain = VerifierKey::new("witness.example/2", secret(2).verifying_key().as_bytes())
+            .expect("a key");
         assert_ne!(plain.id(), witness(2).id());
         assert!(plain.to_string().parse::<CosignerKey>().is_err());
         assert_eq!(witness(2).to_string().parse(), Ok(witness(2)));
@@ -272,14 +279,22 @@ mod tests {
         let policy = Policy::parse(policy).expect("a policy");
         let key = &policy.witnesses()[0].key;
         assert_eq!(key.to_string().parse().as_ref(), Ok(key));
-        let verified = |note: &str| verify(&UnverifiedNote::parse(note.as_bytes()).expect("a note"), key);
+        let verified = |note: &str| {
+            verify(
+                &UnverifiedNote::parse(note.as_bytes()).expect("a note"),
+                key,
+            )
+        };
         let good = include_str!("../../../tests/vectors/ml-dsa/checkpoint");
         assert_eq!(verified(good), Ok(1_767_323_060));
         let wrong = Err(NoteError::Wrong(key.name().to_owned()).into());
         assert_eq!(verified(&good.replacen("\n8\n", "\n9\n", 1)), wrong);
         assert_eq!(verified(&good.replacen("souverain/", "other/", 1)), wrong);
         let timeless = include_str!("../../../tests/vectors/ml-dsa/checkpoint-without-time");
-        assert_eq!(verified(timeless), Err(CosignatureError::Time { time_s: 0 }));
+        assert_eq!(
+            verified(timeless),
+            Err(CosignatureError::Time { time_s: 0 })
+        );
     }
 
     #[test]

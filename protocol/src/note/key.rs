@@ -119,7 +119,10 @@ impl<K: TypedKey> SignerKey<K> {
     ///
     /// # Errors
     /// Fails if the name is empty or contains a space or a plus sign, or if the key is invalid.
-    pub fn new(name: &str, key: &[u8; 32]) -> Result<Self, NoteError> where K: From<PublicKey> {
+    pub fn new(name: &str, key: &[u8; 32]) -> Result<Self, NoteError>
+    where
+        K: From<PublicKey>,
+    {
         Self::named(name, PublicKey::new(key)?.into())
     }
 
@@ -161,7 +164,7 @@ impl<K: TypedKey> fmt::Display for SignerKey<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let id = u32::from_be_bytes(self.id());
         let (kind, bytes) = self.key.parts();
-let key = [&[kind], bytes].concat();
+        let key = [&[kind], bytes].concat();
         write!(f, "{}+{id:08x}+{}", self.name, BASE64.encode(&key))
     }
 }

@@ -113,10 +113,7 @@ impl UnverifiedNote {
     }
 
     /// Returns the first signature with the name and hash of a key. Later ones are ignored.
-    pub(crate) fn signature_of<K: TypedKey>(
-        &self,
-        key: &SignerKey<K>,
-    ) -> Result<&[u8], NoteError> {
+    pub(crate) fn signature_of<K: TypedKey>(&self, key: &SignerKey<K>) -> Result<&[u8], NoteError> {
         let line = self.signatures.iter().find(|line| line.is_of(key));
         let line = line.ok_or_else(|| NoteError::Unsigned(key.name().to_owned()))?;
         Ok(&line.signature)

@@ -1,25 +1,19 @@
-//! Accepts connections, with or without TLS. Connections without an authenticated request make room for new ones.
+//! Connects the listener of the agent to the API. Connections without an authenticated request make room for new ones.
 
-use std::{io, path::Path, sync::Arc};
+use std::{io, mem::ManuallyDrop, path::Path, sync::Arc};
 
 use agent::http::{
-    connections::{Connection, Connections, Network},
-    limits::{ACCEPT_RETRY_DELAY, HEADER_TIMEOUT, STEP_TIMEOUT},
-    requests,
-    write_timeout::WriteTimeoutStream,
+    connections::{Client, Connections},
+    listener::{self, Responder},
 };
 use axum::body::Body;
-use hyper::{Request, body::Incoming};
+use hyper::{Request, Response, body::Incoming};
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
 use system::limits;
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpListener,
-    time::timeout,
-};
+use tokio::{net::TcpListener, task::JoinSet};
 use tokio_rustls::TlsAcceptor;
 
 use super::guard::Guard;
@@ -69,65 +63,26 @@ pub(crate) fn tls(config: &Config) -> Result<Option<TlsAcceptor>> {
 }
 
 /// Serves connections for as long as it is polled.
-pub(crate) async fn serve(listener: TcpListener, tls: Option<TlsAcceptor>, guard: Arc<Guard>) {
-    let connections = Arc::new(Connections::up_to(connections_max()));
-    loop {
-        let Ok((stream, from)) = listener.accept().await else {
-            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-            continue;
-        };
-        let Some(connection) = connections.accept(from.ip()) else {
-            continue;
-        };
-        // Send small responses without delay.
-        let _ = stream.set_nodelay(true);
-        let (stream, network) = (
-            WriteTimeoutStream::new(stream, STEP_TIMEOUT),
-            Network::of(from.ip()),
-        );
-        let (tls, guard) = (tls.clone(), guard.clone());
-        tokio::spawn(async move {
-            let serving = async {
-                match tls {
-                    None => answer(stream, &connection, network, guard).await,
-                    Some(tls) => {
-                        answer(
-                            timeout(HEADER_TIMEOUT, tls.accept(stream))
-                                .await
-                                .ok()?
-                                .ok()?,
-                            &connection,
-                            network,
-                            guard,
-                        )
-                        .await
-                    }
-                }
-            };
-            tokio::select! {
-                _ = serving => {}
-                () = connection.closed() => {}
-            }
-        });
-    }
+pub(crate) async fn serve(socket: TcpListener, tls: Option<TlsAcceptor>, guard: Arc<Guard>) {
+    // Open connections outlive the listener, so that their requests end while the server drains.
+    let mut tasks = ManuallyDrop::new(JoinSet::new());
+    let connections = Connections::up_to(connections_max());
+    listener::serve(&socket, tls, connections, guard, &mut tasks).await;
 }
 
-async fn answer(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send,
-    connection: &Connection,
-    network: Network,
-    guard: Arc<Guard>,
-) -> Option<()> {
-    let answer = |request: Request<Incoming>| {
+impl Responder for Guard {
+    type Body = Body;
+
+    async fn respond(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        client: Client,
+    ) -> Response<Body> {
+        let network = client.network();
         // A task of its own completes a change even if the client disconnects.
-        let task = tokio::spawn(guard.clone().answer(
-            request.map(Body::new),
-            connection.client(),
-            network,
-        ));
-        async { task.await.unwrap_or_else(|_| super::problem::bug()) }
-    };
-    requests::answer_all(stream, answer).await.ok()
+        let task = tokio::spawn(self.answer(request.map(Body::new), client, network));
+        task.await.unwrap_or_else(|_| super::problem::bug())
+    }
 }
 
 /// Leaves three quarters of the file descriptors to jobs, homes, and connections that are closing.

@@ -6,7 +6,10 @@ use super::{
     GROUPS_MAX, Group, LOGS_MAX, Member, POLICY_SIZE_MAX, Policy, PolicyError, PolicyLog,
     PolicyWitness, WITNESSES_MAX,
 };
-use crate::{log::cosignature::CosignerKey, note::{SignerKey, TypedKey, VerifierKey}};
+use crate::{
+    log::cosignature::CosignerKey,
+    note::{SignerKey, TypedKey, VerifierKey},
+};
 
 /// Quorum that requires no witnesses.
 const NONE: &[u8] = b"none";

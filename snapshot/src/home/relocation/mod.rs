@@ -15,8 +15,7 @@ mod journal;
 mod tests;
 
 use std::{
-    fs,
-    io,
+    fs, io,
     path::{Path, PathBuf},
 };
 
