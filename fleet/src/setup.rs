@@ -32,7 +32,7 @@ struct Stored {
 }
 
 pub(crate) fn key_of(secret: &SecretString) -> Result<Key, FleetError> {
-    Key::from_secret(secret.expose_secret()).ok_or(FleetError::ShortSecret)
+    crate::keys::from_secret(secret.expose_secret()).ok_or(FleetError::ShortSecret)
 }
 
 pub(crate) fn open(

@@ -4,6 +4,7 @@
 //! the operating system, for keys and nonces. `docs/format.md` and `docs/log.md` specify what these modules
 //! implement.
 
+pub mod aead;
 pub mod bitswap;
 pub mod block;
 pub mod capsule;

@@ -37,6 +37,7 @@ mod process;
 pub mod roster;
 mod round_workers;
 mod runner;
+mod secrets;
 mod server;
 mod service;
 mod snapshots;

@@ -11,7 +11,7 @@ use axum::{
 use data_encoding::BASE64;
 use operations::ErrorCode;
 use secrecy::{ExposeSecret, SecretString};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
 use zeroize::Zeroizing;
 
 use super::caller::{Caller, blocking};
@@ -19,6 +19,7 @@ use crate::{
     Time,
     database::Record,
     error::{Refusal, Result},
+    secrets::Place,
     time::DAY,
 };
 
@@ -92,11 +93,23 @@ impl Keyed {
         execute: impl FnOnce(Caller) -> F,
     ) -> Result<Response> {
         let mut stored = reserve(caller.clone(), new).await?;
+        // The response can contain a new token, so only the secret of the caller's token opens it.
+        let (secret, id) = (self.secret.expose_secret().as_bytes(), stored.id.clone());
+        let place = Place::Response(&id);
         if let Some((status, body)) = &stored.response {
-            let body = self.crypt(
-                &stored.id,
-                &BASE64.decode(body.as_bytes()).unwrap_or_default(),
-            );
+            let body = place.open(secret, &BASE64.decode(body.as_bytes()).unwrap_or_default());
+            let is_json = |body: &Vec<u8>| {
+                body.is_empty() || serde_json::from_slice::<IgnoredAny>(body).is_ok()
+            };
+            let body = body
+                .map(|body| body.to_vec())
+                .filter(is_json)
+                .ok_or_else(|| {
+                    Refusal::Conflict.with(
+                        "the request with this key has run, but its stored response is damaged",
+                        "look its result up, or repeat it with a new Idempotency-Key",
+                    )
+                })?;
             return Ok((
                 StatusCode::from_u16(*status).unwrap_or_default(),
                 [(header::CONTENT_TYPE, "application/json")],
@@ -118,7 +131,7 @@ impl Keyed {
         stored.response = head.status.is_success().then(|| {
             (
                 head.status.as_u16(),
-                BASE64.encode(&self.crypt(&stored.id, &body)),
+                BASE64.encode(&place.seal(secret, &body)),
             )
         });
         let is_kept = is_repeated || !head.status.is_client_error();
@@ -131,21 +144,6 @@ impl Keyed {
             })
             .await?;
         Ok((head, body).into_response())
-    }
-
-    /// Encrypts or decrypts a response, which can contain a new token. The server stores neither the key nor two responses for an id.
-    fn crypt(&self, id: &str, bytes: &[u8]) -> Vec<u8> {
-        let mut stream = vec![0; bytes.len()];
-        blake3::Hasher::new_derive_key("souverain 1 stored response")
-            .update(self.secret.expose_secret().as_bytes())
-            .update(id.as_bytes())
-            .finalize_xof()
-            .fill(&mut stream);
-        stream
-            .iter_mut()
-            .zip(bytes)
-            .for_each(|(key, byte)| *key ^= byte);
-        stream
     }
 }
 

@@ -16,6 +16,7 @@ use crate::{
     Service, Time,
     error::{Refusal, Result, at},
     jobs::{Job, JobState, person::PersonLanguage},
+    secrets::Place,
     tenants::Tenant,
 };
 
@@ -69,7 +70,7 @@ impl Case {
         let mut name = Zeroizing::new(serde_json::to_vec(who).expect("plain structures serialize"));
         let size = name.len().next_multiple_of(PADDING);
         name.resize(size, b' ');
-        let name = crypt(&*node_secret(service)?, job, &name);
+        let name = Place::Job(job).seal(&*node_secret(service)?, &name);
         let json = serde_json::to_vec(self).expect("plain structures serialize");
         let directory = service.path(DIRECTORY);
         // First the file by which `clean_up` finds the other one.
@@ -82,8 +83,9 @@ impl Case {
 
 pub(super) fn person(service: &Service, job: Uuid) -> Result<Who> {
     let encrypted = fs::read(path(service, job, "person")).unwrap_or_default();
-    let name = crypt(&*node_secret(service)?, job, &encrypted);
-    serde_json::from_slice(&name).map_err(|_| lost())
+    let name = Place::Job(job).open(&*node_secret(service)?, &encrypted);
+    name.and_then(|name| serde_json::from_slice(&name).ok())
+        .ok_or_else(lost)
 }
 
 pub(super) fn lost() -> crate::ServeError {
@@ -137,22 +139,6 @@ pub(crate) fn clean_up_one(service: &Service, id: Uuid) -> Result<()> {
         None if Case::read(service, id)?.is_some_and(is_old) => delete_unneeded(service, id, true),
         None => Ok(()),
     }
-}
-
-/// Encrypts or decrypts. Each job has one text for each secret.
-pub(super) fn crypt(secret: &[u8], job: Uuid, bytes: &[u8]) -> Zeroizing<Vec<u8>> {
-    let mut stream = Zeroizing::new(vec![0; bytes.len()]);
-    let mut hasher = blake3::Hasher::new_derive_key("souverain 1 request of a person");
-    hasher
-        .update(job.as_bytes())
-        .update(secret)
-        .finalize_xof()
-        .fill(&mut stream);
-    stream
-        .iter_mut()
-        .zip(bytes)
-        .for_each(|(key, byte)| *key ^= byte);
-    stream
 }
 
 fn delete_unneeded(service: &Service, job: Uuid, is_complete: bool) -> Result<()> {

@@ -34,6 +34,7 @@ use crate::{
         person::{OF_PERSON, TableFormat},
     },
     metrics::word,
+    secrets::Place,
     tenants::{OWN_TENANT, Tenant},
     tokens::Token,
 };
@@ -66,7 +67,7 @@ pub(crate) fn export(
             .ok_or_else(case::lost)?;
         let text = secret
             .zip(link.sealed_key)
-            .map(|(secret, sealed)| case::crypt(secret, id, &sealed));
+            .and_then(|(secret, sealed)| Place::Job(id).open(secret, &sealed));
         let key = text.and_then(|text| Key::parse(str::from_utf8(&text).ok()?));
         return Ok((job, key.ok_or_else(case::lost)?, link.expires));
     }
@@ -79,7 +80,7 @@ pub(crate) fn export(
             JobRequest::SubjectExport { language, .. } => language,
             _ => None,
         },
-        sealed_key: secret.map(|secret| case::crypt(secret, id, key.to_text().as_bytes()).to_vec()),
+        sealed_key: secret.map(|secret| Place::Job(id).seal(secret, key.to_text().as_bytes())),
     };
     Ok((
         new.enqueue(service, &target, None, Some(link))?,
