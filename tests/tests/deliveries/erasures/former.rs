@@ -61,14 +61,17 @@ fn notes(service: &Service, name: &str) -> Vec<u8> {
 fn follows_a_row_through_its_versions_and_removes_their_notes() {
     let service = carol("PRIMARY KEY AUTOINCREMENT");
     let before = notes(&service, "acme");
+    let records = before
+        .strip_prefix(b"souverain notes 2\n")
+        .expect("has a header");
     // Both have Bob.
     let other = notes(&service, "initech");
     assert!(
-        !before
+        !records
             .windows(8)
             .any(|part| other.windows(8).any(|same| same == part))
     );
-    let torn = [&before[..], &before[..30]].concat();
+    let torn = [&before[..], &records[..30]].concat();
     fs::write(service.server.path("tenants/acme/delivery/persons"), torn).expect("writes");
     change_carol(&service, "tenant_id = 1, last_name = 'Wed'");
     service.ok(&["run", "nightly"]);

@@ -1,41 +1,27 @@
 //! Remembers which persons the deliveries of a tenant have shown, in `delivery/persons` of its hosted home.
 //!
-//! The server cannot decrypt deliveries, and the present rows do not say who has left a tenant, or had another name. The file has
-//! a *note* for each version of a row:
-//!
-//! ```text
-//! number of facts (1) | id (12) | encrypted: tag of the database (4), and for each fact a tag (4) and a digest (16)
-//! ```
-//!
-//! The first fact has the table and the key; the second has the id of the [`Shape`] and the bare key. As in SIV, the id is a keyed
-//! hash of the plain bytes, and the nonce of their key stream. So a delivery recognises known notes without decrypting any.
+//! The server cannot decrypt deliveries, and the present rows do not say who has left a tenant, or had another name. So the
+//! [`file`] has a *note* for each version of a row: the tag of the database (4 bytes), and for each fact a tag (4) and a digest (16).
+//! The first fact has the table and the key; the second has the id of the [`Shape`] and the bare key.
 //!
 //! A record with only one fact is a *departure*: a later delivery lacked the reusable key of a note. The fact has a tag of that
 //! delivery, and the id of the note.
 
+mod file;
+mod format1;
+
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
-    fs::{self, File},
-    io::{self, Read},
-    iter,
+    fs, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use snapshot::{disk::durable_file, home::Home};
-use store::{
-    Disk,
-    backing::{self, Lease},
-    private_file,
-};
-use system::{
-    Status,
-    files::FileExt,
-    locks::{self, Access},
-};
+use snapshot::home::Home;
+use store::backing;
 use xxhash_rust::xxh3::xxh3_64;
-use zeroize::Zeroizing;
 
+use self::file::{Cipher, HEADER, LockedFile, id_of, records};
 use super::{
     Addressee,
     shape::{Kind, PersonColumns, Shape, Shapes, Value, bare_key},
@@ -46,7 +32,7 @@ use crate::{
     subject::person::{self, Digest},
 };
 
-const ID_LEN: usize = 12;
+const ID_LEN: usize = 16;
 const TAG_LEN: usize = 4;
 const FACT_LEN: usize = TAG_LEN + 16;
 const FACTS_MAX: usize = u8::MAX as usize;
@@ -66,7 +52,7 @@ pub(super) type Tag = [u8; TAG_LEN];
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeliveredPersons {
     database: Tag,
-    /// Notes as in the file, but without ids and encryption.
+    /// Records as in the file, but without ids and encryption.
     plain: Vec<u8>,
     shapes: Vec<(u32, Shape)>,
     /// Names of the delivered tables, also of those without rows.
@@ -127,7 +113,7 @@ impl DeliveredPersons {
             .unwrap_or(true)
     }
 
-    /// Returns the length of a file without a torn note at its end.
+    /// Returns the length of the records of a file, without a torn one at their end.
     #[must_use]
     pub fn whole_len(bytes: &[u8]) -> usize {
         records(bytes).map(<[u8]>::len).sum()
@@ -140,58 +126,41 @@ impl DeliveredPersons {
         {
             return Ok(());
         }
-        let cipher = Cipher::of(home);
-        let (_lease, file, old) = lock(home.path())?;
+        let mut cipher = Cipher::of(home);
+        let file = LockedFile::open(home)?;
+        let old = file.records();
         let mut is_delivered: HashMap<NoteId, bool> =
-            records(&old).map(|one| (id_of(one), false)).collect();
+            records(old).map(|one| (id_of(one), false)).collect();
         let mut new = Vec::new();
         for record in records(&self.plain) {
-            let plain = &record[1 + ID_LEN..];
-            let id = cipher.id(plain);
-            if is_delivered.insert(id, true).is_none() {
-                cipher.seal(id, plain, &mut new);
+            let record = cipher.seal(&record[1 + ID_LEN..]);
+            if is_delivered.insert(id_of(&record), true).is_none() {
+                new.extend(record);
             }
         }
         if !self.reusing.is_empty() {
-            let earlier = records(&old).filter(|one| !is_delivered[&id_of(one)]);
-            for id in self.departed(&cipher, earlier) {
-                // The length grows with each departure, and so tells the deliveries apart.
-                let delivery = (old.len() as u32).to_le_bytes();
-                let plain = [
-                    &self.database[..],
-                    &delivery,
-                    &id,
-                    &[0; FACT_LEN - TAG_LEN - ID_LEN],
-                ]
-                .concat();
-                cipher.seal(cipher.id(&plain), &plain, &mut new);
+            let earlier = records(old).filter(|one| !is_delivered[&id_of(one)]);
+            // The length grows with each departure, and so tells the deliveries apart.
+            let delivery = (old.len() as u32).to_le_bytes();
+            for id in self.departed(&mut cipher, earlier) {
+                new.extend(cipher.seal(&[&self.database[..], &delivery, &id].concat()));
             }
         }
-        if !new.is_empty() {
-            let end = Self::whole_len(&old);
-            if end < old.len() {
-                file.set_len(end as u64)?;
-            }
-            file.write_all_at(&new, end as u64)?;
-            Disk::default().sync_data_before(&file, home.path())?;
-        }
-        if old.is_empty() {
-            Disk::default().sync_dir_before(&home.path().join("delivery"))?;
-        }
-        Ok(())
+        file.append(&new)
     }
 
     /// Returns those of some `earlier` notes whose reusable keys this delivery is the first to lack.
     fn departed<'r>(
         &self,
-        cipher: &Cipher,
+        cipher: &mut Cipher,
         earlier: impl Iterator<Item = &'r [u8]>,
     ) -> Vec<NoteId> {
         let mut open = HashMap::new();
         for record in earlier {
             if let Some((note, _)) = cipher.departure(record) {
                 open.remove(&note);
-            } else if let Some(facts) = cipher.open(record).strip_prefix(&self.database)
+            } else if let Some(plain) = cipher.open(record)
+                && let Some(facts) = plain.strip_prefix(&self.database)
                 && let Some(key) = facts.first_chunk::<FACT_LEN>()
                 && self.reusing.contains(&key[..TAG_LEN])
             {
@@ -268,8 +237,13 @@ impl DeliveredPersons {
 /// Passes each note of a database to `visit`. Reports damage only after the intact notes.
 pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Result<()> {
     let _visit = backing::visit(&addressee.home)?;
-    let bytes = fs::read(DeliveredPersons::path(&addressee.home))?;
-    let cipher = Cipher::at(&addressee.home)?;
+    let stored = fs::read(DeliveredPersons::path(&addressee.home))?;
+    let home = open_home(&addressee.home)?;
+    let bytes = match stored.strip_prefix(HEADER) {
+        Some(bytes) => bytes.to_vec(),
+        None => format1::convert(&home, &stored),
+    };
+    let mut cipher = Cipher::of(&home);
     let database = tag(&addressee.database);
     let departures: HashMap<_, _> = records(&bytes)
         .filter_map(|one| cipher.departure(one))
@@ -281,10 +255,11 @@ pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Re
     let mut result = Ok(());
     for record in records(&bytes) {
         let id = id_of(record);
-        let plain = cipher.open(record);
-        if cipher.id(&plain) != id {
+        let Some(plain) = cipher.open(record) else {
             result = Err(io::Error::other("it is damaged"));
-        } else if let Some(facts) = plain.strip_prefix(&database)
+            continue;
+        };
+        if let Some(facts) = plain.strip_prefix(&database)
             && facts.len() > FACT_LEN
         {
             if let Some(mut note) = Note::decode(id, facts, &shapes) {
@@ -302,15 +277,17 @@ pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Re
 
 /// Writes the file of a home again without some notes, durably.
 pub(super) fn remove(home: &Path, ids: &BTreeSet<NoteId>) -> io::Result<()> {
-    let (_lease, _lock, bytes) = lock(home)?;
-    let cipher = Cipher::at(home)?;
-    let note_of = |record| {
-        cipher
-            .departure(record)
-            .map_or(id_of(record), |(note, _)| note)
-    };
-    let kept = Vec::from_iter(records(&bytes).filter(|&record| !ids.contains(&note_of(record))));
-    durable_file::replace(&DeliveredPersons::path(home), &kept.concat())
+    let home = open_home(home)?;
+    let (file, mut cipher) = (LockedFile::open(&home)?, Cipher::of(&home));
+    let kept = records(file.records()).filter(|record| {
+        let departed = cipher.departure(record).map(|(note, _)| note);
+        !ids.contains(&departed.unwrap_or(id_of(record)))
+    });
+    file.replace(&Vec::from_iter(kept).concat())
+}
+
+fn open_home(path: &Path) -> io::Result<Home> {
+    Home::open(path).map_err(|cause| io::Error::other(cause.to_string()))
 }
 
 /// Hashes the name of a database, a table or a column. The result is odd, unlike the fixed tags.
@@ -379,102 +356,4 @@ impl Note {
         }
         Some(note)
     }
-}
-
-/// Keys of the notes in one home.
-struct Cipher {
-    ids: Zeroizing<[u8; 32]>,
-    stream: Zeroizing<[u8; 32]>,
-}
-
-impl Cipher {
-    fn of(home: &Home) -> Self {
-        let derive = |purpose: &[u8]| {
-            let key = home.node_key().derive_secret(purpose);
-            Zeroizing::new(key.expect("the key of a node is an Ed25519 key"))
-        };
-        Self {
-            ids: derive(b"souverain 1 ids of delivered persons"),
-            stream: derive(b"souverain 1 notes of delivered persons"),
-        }
-    }
-
-    fn at(home: &Path) -> io::Result<Self> {
-        let home = Home::open(home).map_err(|cause| io::Error::other(cause.to_string()))?;
-        Ok(Self::of(&home))
-    }
-
-    fn seal(&self, id: NoteId, plain: &[u8], file: &mut Vec<u8>) {
-        file.push((plain.len() / FACT_LEN) as u8);
-        file.extend(id);
-        file.extend(self.apply(id, plain));
-    }
-
-    fn open(&self, record: &[u8]) -> Vec<u8> {
-        self.apply(id_of(record), &record[1 + ID_LEN..])
-    }
-
-    /// Returns the note and the delivery of a departure, or `None` for another record.
-    fn departure(&self, record: &[u8]) -> Option<(NoteId, Tag)> {
-        let plain = (record[0] == 1).then(|| self.open(record))?;
-        let (delivery, note) = plain[TAG_LEN..].split_first_chunk()?;
-        Some((*note.first_chunk()?, *delivery))
-    }
-
-    fn id(&self, plain: &[u8]) -> NoteId {
-        blake3::keyed_hash(&self.ids, plain)
-            .as_bytes()
-            .as_chunks()
-            .0[0]
-    }
-
-    /// Encrypts or decrypts.
-    fn apply(&self, id: NoteId, bytes: &[u8]) -> Vec<u8> {
-        let mut result = vec![0; bytes.len()];
-        blake3::Hasher::new_keyed(&self.stream)
-            .update(&id)
-            .finalize_xof()
-            .fill(&mut result);
-        for (mask, byte) in result.iter_mut().zip(bytes) {
-            *mask ^= byte;
-        }
-        result
-    }
-}
-
-/// Returns the locked file of a home, with its content. The end of the lease commits the changes.
-fn lock(home: &Path) -> io::Result<(Lease, File, Vec<u8>)> {
-    let path = DeliveredPersons::path(home);
-    let lease = Lease::wait(&path.with_extension("lock"))?;
-    loop {
-        let mut file = private_file()
-            .read(true)
-            .create(true)
-            .truncate(false)
-            .open(&path)?;
-        locks::lock(&file, Access::Exclusive)?;
-        // An erasure can have replaced the file meanwhile.
-        if Status::of_file(&file)?.inode == Status::of(&path)?.inode {
-            let mut bytes = Vec::new();
-            file.read_to_end(&mut bytes)?;
-            return Ok((lease, file, bytes));
-        }
-    }
-}
-
-/// Splits a file into its notes. A crash can leave a part of one at the end, or zeros.
-fn records(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    iter::from_fn(move || {
-        let facts = usize::from(*bytes.first()?);
-        let (record, rest) = bytes.split_at_checked(1 + ID_LEN + TAG_LEN + facts * FACT_LEN)?;
-        if facts == 0 && bytes.iter().all(|byte| *byte == 0) {
-            return None;
-        }
-        bytes = rest;
-        Some(record)
-    })
-}
-
-fn id_of(record: &[u8]) -> NoteId {
-    record[1..].as_chunks().0[0]
 }
