@@ -19,7 +19,7 @@ pub(super) enum Cell<'a> {
     Empty,
     Text(&'a str),
     Boolean(bool),
-    Number(&'a str, Style),
+    Number(f64, Style),
     /// Date or time, in days.
     Time(f64, Style),
 }
@@ -42,16 +42,16 @@ impl<'a> Cell<'a> {
         if digits > DIGITS_MAX || (digits == 0 && unsigned != text) {
             return None;
         }
+        let number: f64 = text.parse().ok()?;
         if mantissa != unsigned || fraction.len() > DECIMALS_MAX {
-            let size: f64 = unsigned.parse().ok()?;
-            let fits = digits == 0 || (1e-307..1e308).contains(&size);
-            return fits.then_some(Self::Number(text, Style::GENERAL));
+            let fits = digits == 0 || (1e-307..1e308).contains(&number.abs());
+            return fits.then_some(Self::Number(number, Style::GENERAL));
         }
         let style = match fraction.is_empty() && text.len() <= GENERAL_LEN_MAX {
             true => Style::GENERAL,
             false => Style::fixed(fraction.len()),
         };
-        Some(Self::Number(text, style))
+        Some(Self::Number(number, style))
     }
 
     /// Converts a date or a timestamp of ISO 8601, without a time zone or in UTC. Returns `None` for other text, and if

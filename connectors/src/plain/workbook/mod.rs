@@ -3,19 +3,18 @@
 //! The rows are compressed and written as they come, so a workbook needs little memory and no temporary file. No cell is
 //! a formula or a link. See `docs/plain-files.md` for the form of each value.
 
-mod archive;
 mod batch;
+mod book;
 mod cell;
 mod column;
 mod names;
-mod parts;
 mod sheets;
 mod style;
-mod xml;
+mod text;
 
 use std::io::{self, Write};
 
-use archive::Archive;
+use book::Book;
 pub(super) use column::Column;
 use names::SheetNames;
 pub(super) use sheets::Sheets;
@@ -38,7 +37,7 @@ const INDEX: &str = "Tables";
 /// Without [`Workbook::finish`], the output is no ZIP archive, so that nobody takes a part for the whole.
 #[derive(Debug, Default)]
 pub struct Workbook {
-    archive: Archive,
+    book: Book,
     names: SheetNames,
     sheets: Vec<Sheet>,
     /// Values that need several cells.
@@ -126,29 +125,8 @@ impl Workbook {
                 out,
             )?;
         }
-        parts::write_last(&mut self.archive, &self.sheets, out)?;
-        self.archive.finish(out)?;
+        self.book.finish(out)?;
         Ok(remarks)
-    }
-
-    /// Begins the file of the next sheet.
-    fn begin_sheet(
-        &mut self,
-        table: &str,
-        rows_before: u64,
-        out: &mut dyn Write,
-    ) -> io::Result<()> {
-        if self.sheets.is_empty() {
-            parts::write_first(&mut self.archive, out)?;
-        }
-        self.sheets.push(Sheet {
-            name: self.names.take(table),
-            table: table.to_owned(),
-            rows_before,
-            rows: 0,
-        });
-        let path = parts::sheet_path(self.sheets.len());
-        self.archive.begin_file(&format!("xl/{path}"))
     }
 
     /// Adds the sheet that lists the others, and returns its name.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::xml::{is_forbidden, split_at_units};
+use super::text::{is_escaped, split_at_units};
 
 /// Maximum length of a name, in units of UTF-16.
 const LEN_MAX: usize = 31;
@@ -19,7 +19,7 @@ pub(super) struct SheetNames {
 impl SheetNames {
     /// Returns a valid, unused name that is close to that of the table.
     pub(super) fn take(&mut self, table: &str) -> String {
-        let is_refused = |c: char| "[]:*?/\\".contains(c) || c.is_control() || is_forbidden(c);
+        let is_refused = |c: char| "[]:*?/\\".contains(c) || c.is_control() || is_escaped(c);
         let mut plain = split_at_units(table, LEN_MAX).0.replace(is_refused, "_");
         if plain.starts_with('\'') {
             plain.replace_range(..1, "_");

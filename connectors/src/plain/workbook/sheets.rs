@@ -2,13 +2,15 @@
 
 use std::io::{self, Write};
 
+use rust_xlsxwriter::{XlsxError, utility::column_number_to_name};
+
 use super::{
-    Workbook,
+    Sheet, Workbook,
     batch::Batch,
     cell::Cell,
     column::Column,
     style::Style,
-    xml::{DECLARATION, MAIN, put, put_cell_text, split_at_units},
+    text::{runs, split_at_units, xml_len_max},
 };
 use crate::plain::{
     encode::Value,
@@ -16,14 +18,14 @@ use crate::plain::{
 };
 
 /// Maximum number of rows of a sheet, with its header.
-const ROWS_MAX: u64 = 1 << 20;
+const ROWS_MAX: u32 = 1 << 20;
 const COLUMNS_MAX: usize = 1 << 14;
 /// Maximum length of a text, in units of UTF-16.
 const TEXT_LEN_MAX: usize = 32_767;
 /// Size in bytes from which a sheet takes no further row. Not all spreadsheets read larger files in a ZIP archive.
 const SHEET_LEN_MAX: u64 = 2_000_000_000;
-/// Number of bytes of XML to collect before compressing.
-const FLUSH_LEN: usize = 64 << 10;
+/// Number of bytes that the XML of a cell does not exceed, without its text.
+const CELL_LEN_MAX: u64 = 100;
 
 /// Writer of the sheets of one table.
 pub(in crate::plain) struct Sheets<'a> {
@@ -32,10 +34,10 @@ pub(in crate::plain) struct Sheets<'a> {
     table: &'a str,
     columns: Vec<Column>,
     batch: Batch,
-    /// XML that is not yet in the archive.
-    xml: String,
+    /// Number of bytes that the XML of the current sheet does not exceed.
+    len: u64,
     /// Number of the last row of the current sheet, where the header is 1. Zero before the first sheet.
-    row: u64,
+    row: u32,
     /// Number of rows of the table in all its sheets so far.
     rows: u64,
 }
@@ -58,7 +60,7 @@ impl<'a> Sheets<'a> {
             table,
             batch: Batch::new(columns.len()),
             columns,
-            xml: String::new(),
+            len: 0,
             row: 0,
             rows: 0,
         })
@@ -75,42 +77,41 @@ impl<'a> Sheets<'a> {
         }
         let mut cells = Vec::with_capacity(self.columns.len());
         for row in 0..batch.rows() {
-            if self.row == ROWS_MAX || self.workbook.archive.file_len() >= SHEET_LEN_MAX {
-                self.end_sheet()?;
+            if self.row == ROWS_MAX || self.len >= SHEET_LEN_MAX {
                 self.begin_sheet()?;
             }
             let columns = self.columns.iter().enumerate();
             cells.clear();
             cells.extend(columns.map(|(index, column)| column.cell(batch.value(row, index))));
             self.rows += 1;
+            self.workbook.sheets.last_mut().expect("it has begun").rows += 1;
             self.write_row(&cells, Style::TEXT)?;
         }
         batch.clear();
         self.batch = batch;
-        Ok(())
+        self.workbook.book.drain(self.out)
     }
 
     fn begin_sheet(&mut self) -> io::Result<()> {
-        self.workbook.begin_sheet(self.table, self.rows, self.out)?;
-        put!(self.xml, r#"{DECLARATION}<worksheet xmlns="{MAIN}">"#);
-        self.xml.push_str(concat!(
-            r#"<sheetViews><sheetView workbookViewId="0">"#,
-            r#"<pane ySplit="1" topLeftCell="A2" activePane="bottomLeft" state="frozen"/>"#,
-            "</sheetView></sheetViews>",
-        ));
-        if !self.columns.is_empty() {
-            self.xml.push_str("<cols>");
-            for (column, number) in self.columns.iter().zip(1..) {
-                let width = column.width + 2;
-                put!(
-                    self.xml,
-                    r#"<col min="{number}" max="{number}" width="{width}" customWidth="1"/>"#
-                );
-            }
-            self.xml.push_str("</cols>");
+        let name = self.workbook.names.take(self.table);
+        let sheet = self
+            .workbook
+            .book
+            .begin_sheet(&name)
+            .map_err(io::Error::other)?;
+        sheet.set_freeze_panes(1, 0).map_err(io::Error::other)?;
+        for (column, number) in self.columns.iter().zip(0..) {
+            sheet
+                .set_column_width(number, column.width as f64 + 2.0)
+                .map_err(io::Error::other)?;
         }
-        self.xml.push_str("<sheetData>");
-        self.row = 0;
+        self.workbook.sheets.push(Sheet {
+            name,
+            table: self.table.to_owned(),
+            rows_before: self.rows,
+            rows: 0,
+        });
+        (self.row, self.len) = (0, 0);
         let names: Vec<String> = self
             .columns
             .iter()
@@ -120,16 +121,8 @@ impl<'a> Sheets<'a> {
         self.write_row(&header, Style::HEADER)
     }
 
-    fn end_sheet(&mut self) -> io::Result<()> {
-        let sheet = self.workbook.sheets.last_mut().expect("it has begun");
-        sheet.rows = self.rows - sheet.rows_before;
-        self.xml.push_str("</sheetData></worksheet>");
-        self.flush(0)
-    }
-
     fn write_row(&mut self, cells: &[Cell<'_>], text_style: Style) -> io::Result<()> {
         self.row += 1;
-        put!(self.xml, r#"<row r="{}">"#, self.row);
         let mut rests = Vec::new();
         for (column, cell) in cells.iter().enumerate() {
             let Cell::Text(text) = cell else {
@@ -145,9 +138,7 @@ impl<'a> Sheets<'a> {
             self.write_cell(column, Cell::Text(first), style)?;
             rests.extend((!rest.is_empty()).then_some((column, rest)));
         }
-        self.write_rests(&rests)?;
-        self.xml.push_str("</row>");
-        self.flush(FLUSH_LEN)
+        self.write_rests(&rests)
     }
 
     /// Writes the rests of long values after the last column, each behind a cell that names its column.
@@ -157,9 +148,11 @@ impl<'a> Sheets<'a> {
         let mut next = self.columns.len();
         for &(column, mut rest) in rests {
             self.columns[column].long_values += 1;
-            let mut label = "column ".to_owned();
-            put_letters(&mut label, column);
-            self.write_cell(next, Cell::Text(&(label + ", continued:")), Style::HEADER)?;
+            let label = format!(
+                "column {}, continued:",
+                column_number_to_name(column as u16)
+            );
+            self.write_cell(next, Cell::Text(&label), Style::HEADER)?;
             next += 1;
             while !rest.is_empty() {
                 let part;
@@ -177,35 +170,37 @@ impl<'a> Sheets<'a> {
             let problem = format!("the long values in row {row} of table {table} need more cells");
             return Err(too_wide(&problem));
         }
-        let style = match cell {
-            Cell::Empty => return Ok(()),
-            Cell::Text(_) => text_style,
-            Cell::Boolean(_) => Style::GENERAL,
-            Cell::Number(_, style) | Cell::Time(_, style) => style,
-        };
-        self.xml.push_str(r#"<c r=""#);
-        put_letters(&mut self.xml, column);
-        put!(self.xml, r#"{}" s="{}""#, self.row, style.0);
-        match cell {
-            Cell::Empty => {}
-            Cell::Text(text) => {
-                self.xml.push_str(r#" t="inlineStr"><is>"#);
-                put_cell_text(&mut self.xml, text);
-                self.xml.push_str("</is></c>");
-            }
-            Cell::Boolean(value) => put!(self.xml, r#" t="b"><v>{}</v></c>"#, u8::from(value)),
-            Cell::Number(number, _) => put!(self.xml, "><v>{number}</v></c>"),
-            Cell::Time(days, _) => put!(self.xml, "><v>{days}</v></c>"),
-        }
-        self.flush(FLUSH_LEN)
+        self.put(column as u16, cell, text_style)
+            .map_err(io::Error::other)
     }
 
-    /// Moves the XML to the archive, if it has at least `len` bytes.
-    fn flush(&mut self, len: usize) -> io::Result<()> {
-        if self.xml.len() >= len {
-            self.workbook.archive.write(&self.xml, self.out)?;
-            self.xml.clear();
-        }
+    fn put(&mut self, column: u16, cell: Cell<'_>, text_style: Style) -> Result<(), XlsxError> {
+        let (sheet, row) = (self.workbook.book.sheet(), self.row - 1);
+        match cell {
+            Cell::Empty => return Ok(()),
+            Cell::Text(text) => {
+                self.len += xml_len_max(text);
+                let runs = Vec::from_iter(
+                    runs(text)
+                        .into_iter()
+                        .map(|run| (Style::GENERAL.format(), run)),
+                );
+                match runs.is_empty() {
+                    true => sheet.write_string_with_format(row, column, text, text_style.format()),
+                    false => {
+                        sheet.write_rich_string_with_format(row, column, &runs, text_style.format())
+                    }
+                }
+            }
+            Cell::Boolean(value) => sheet.write_boolean(row, column, value),
+            Cell::Number(number, style) => {
+                sheet.write_number_with_format(row, column, number, style.format())
+            }
+            Cell::Time(days, style) => {
+                sheet.write_number_with_format(row, column, days, style.format())
+            }
+        }?;
+        self.len += CELL_LEN_MAX;
         Ok(())
     }
 }
@@ -237,16 +232,8 @@ impl RowWriter for Sheets<'_> {
             let long_values = &mut self.workbook.long_values;
             long_values.add(self.table, &column.name, column.long_values);
         }
-        self.end_sheet()
+        Ok(())
     }
-}
-
-/// Appends the letters of a column: A for 0, AA for 26.
-fn put_letters(out: &mut String, column: usize) {
-    if column >= 26 {
-        put_letters(out, column / 26 - 1);
-    }
-    out.push(char::from(b'A' + (column % 26) as u8));
 }
 
 fn too_wide(problem: &str) -> io::Error {
