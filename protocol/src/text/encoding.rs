@@ -3,6 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use encoding_rs::DecoderResult;
+use zeroize::Zeroizing;
 
 /// Characters of the bytes from 128 on in code page 850, in which Excel saves "CSV (MS-DOS)". `encoding_rs` lacks it.
 const CP850: &str = "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜø£Ø×ƒáíóúñÑªº¿®¬½¼¡«»░▒▓│┤ÁÂÀ©╣║╗╝¢¥┐└┴┬├─┼ãÃ╚╔╩╦╠═╬¤ðÐÊËÈıÍÎÏ┘┌█▄¦Ì▀ÓßÔÒõÕµþÞÚÛÙýÝ¯´\u{ad}±‗¾¶§÷¸°¨·¹³²■\u{a0}";
@@ -23,14 +24,20 @@ impl Encoding {
     pub const UTF_16LE: Self = Self(Some(encoding_rs::UTF_16LE));
     pub const UTF_16BE: Self = Self(Some(encoding_rs::UTF_16BE));
     pub const WINDOWS_1252: Self = Self(Some(encoding_rs::WINDOWS_1252));
-    pub(super) const ISO_8859_15: Self = Self(Some(encoding_rs::ISO_8859_15));
-    pub(super) const MACINTOSH: Self = Self(Some(encoding_rs::MACINTOSH));
     pub(super) const CP850: Self = Self(None);
 
     /// Returns true for UTF-16 in either byte order.
     #[must_use]
     pub fn is_utf16(self) -> bool {
         self == Self::UTF_16LE || self == Self::UTF_16BE
+    }
+
+    /// Decodes bytes without a byte order mark, up to the first invalid one.
+    #[must_use]
+    pub fn decode_start(self, bytes: &[u8]) -> Zeroizing<String> {
+        let mut text = Zeroizing::new(String::with_capacity(bytes.len() * 3 + 16));
+        self.decoder().append(bytes, true, &mut text);
+        text
     }
 
     pub(super) fn decoder(self) -> Decoder {
@@ -57,8 +64,8 @@ impl FromStr for Encoding {
             "utf16" | "utf16le" => Self::UTF_16LE,
             "utf16be" => Self::UTF_16BE,
             "1252" | "windows1252" | "win1252" | "latin1" => Self::WINDOWS_1252,
-            "latin9" => Self::ISO_8859_15,
-            "macroman" => Self::MACINTOSH,
+            "latin9" => encoding_rs::ISO_8859_15.into(),
+            "macroman" => encoding_rs::MACINTOSH.into(),
             "850" | "cp850" | "ibm850" => Self::CP850,
             _ => encoding_rs::Encoding::for_label_no_replacement(name.as_bytes())
                 .ok_or(UnknownEncoding)?

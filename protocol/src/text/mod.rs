@@ -25,13 +25,10 @@ pub enum TextError {
     #[error("invalid {}", .0.to_string().replace("utf", "UTF"))]
     Invalid(Encoding),
     /// Text that began as Windows-1252 goes on in another encoding.
-    #[error("the file mixes encodings: it is Windows-1252 up to here")]
+    #[error("the file has another encoding than UTF-8 and Windows-1252, or mixes encodings")]
     Mixed,
-    #[error(
-        "invalid UTF-8, and the text does not look like Windows-1252 either{}",
-        likely.map(|likely| format!("; it may be {likely}")).unwrap_or_default()
-    )]
-    Unclear { likely: Option<Encoding> },
+    #[error("invalid UTF-8, and the text does not look like Windows-1252 either; it may be {0}")]
+    Unclear(Encoding),
     #[error("the encoding UTF-32 is not supported")]
     Utf32,
 }

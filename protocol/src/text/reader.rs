@@ -124,8 +124,7 @@ impl<R: Read> Reader<R> {
         if let Some(given) = self.given {
             self.resembles_utf8 = given != Encoding::UTF_8
                 && !self.bytes.is_ascii()
-                && (detect::is_utf8(&self.bytes, self.has_ended)
-                    || detect::is_mostly_utf8(&self.bytes));
+                && detect::begins_as_utf8(&self.bytes);
             self.conversion = Some(Conversion::certain(given));
             return Ok(());
         }

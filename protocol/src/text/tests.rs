@@ -65,13 +65,7 @@ fn reads_western_languages_in_windows_1252() {
 
 #[test]
 fn refuses_other_encodings_and_names_the_likely_one() {
-    let french = "Bérénice;Léa;François;Hélène";
     for (bytes, likely) in [
-        (legacy(french, encoding_rs::MACINTOSH), "macintosh"),
-        (b"B\x82r\x82nice;Fran\x87ois;H\x82l\x8ane".into(), "cp850"),
-        (b"Meier;Hauptstra\xe1e 5".into(), "cp850"),
-        (b"L\xd5Isle".into(), "macintosh"),
-        (legacy("cœur;12 €", encoding_rs::ISO_8859_15), "iso-8859-15"),
         (
             legacy("Dvořák;Němcová;Černý;Přerov", encoding_rs::WINDOWS_1250),
             "windows-1250",
@@ -82,13 +76,17 @@ fn refuses_other_encodings_and_names_the_likely_one() {
         ),
     ] {
         let error = decode(&[b"name\r\n", &bytes[..]].concat()).expect_err(likely);
-        let problem = TextError::Unclear {
-            likely: likely.parse().ok(),
-        };
+        let problem = TextError::Unclear(likely.parse().expect("an encoding"));
         assert_eq!(error, DecodeError { line: 2, problem });
         assert_eq!(streamed(&bytes, Some(likely)).1, None);
     }
-    assert_eq!(streamed(b"B\x82r\x82nice", Some("cp850")).0, "Bérénice");
+    for (bytes, name) in [
+        (b"B\x82r\x82nice", "cp850"),
+        (b"B\x8er\x8enice", "macintosh"),
+    ] {
+        assert!(decode(bytes).is_err(), "{name}");
+        assert_eq!(streamed(bytes, Some(name)).0, "Bérénice");
+    }
 }
 
 #[test]

@@ -7,14 +7,12 @@ use std::{
 
 use zeroize::Zeroizing;
 
-use super::{decode, evident_encoding};
+use super::decode;
 
 /// Number of bytes that are reserved for a file. A smaller one is never moved, which would leave a copy of a secret in memory.
 const RESERVED_LEN: usize = 64 << 10;
 /// Larger files are not converted if they may be binary, because that takes several times their size.
 const CONVERTED_LEN_MAX: usize = 64 << 20;
-/// The dash of a signature line, and its forms after a program has lost it or read it in another encoding.
-const DASHES: [&str; 9] = ["—", "?", "???", "\u{fffd}", "ΓÇö", "ÔÇö", "â€”", "‚Äî", "Ñ"];
 /// Length of a key id with an Ed25519 signature, in base64.
 const SIGNATURE_LEN_MIN: usize = 92;
 const BLANKS: [char; 3] = [' ', '\t', '\u{a0}'];
@@ -52,26 +50,11 @@ pub fn decode_unless_binary(bytes: &[u8]) -> Zeroizing<Vec<u8>> {
 pub fn as_written(bytes: &[u8]) -> Vec<u8> {
     let text = plain_text(bytes).filter(|text| !text.is_empty());
     let note = text.as_ref().and_then(|text| restore_note(text));
-    let note = note.or_else(|| restore_note(&plain_text(&without_mac_dashes(bytes)?)?));
     match (note, text) {
         (Some(note), _) => note.into_bytes(),
         (None, Some(text)) => [text.trim_end_matches('\n'), "\n"].concat().into_bytes(),
         (None, None) => bytes.to_vec(),
     }
-}
-
-/// Replaces the dash of Mac Roman at the start of each line by `?`. Returns `None` for Unicode.
-fn without_mac_dashes(bytes: &[u8]) -> Option<Vec<u8>> {
-    if std::str::from_utf8(bytes).is_ok() || evident_encoding(bytes).is_some() {
-        return None;
-    }
-    let mut replaced = bytes.to_vec();
-    for (at, window) in bytes.windows(3).enumerate() {
-        if matches!(window, [b'\n' | b'\r', 0xd1, b' ']) {
-            replaced[at + 1] = b'?';
-        }
-    }
-    Some(replaced)
 }
 
 /// Returns a text that ends with signature lines as it was written, and `None` for other texts.
@@ -117,7 +100,9 @@ fn has_plain_checkpoints(lines: &[&str]) -> bool {
 fn signature(line: &str) -> Option<(&str, &str)> {
     let (dash, rest) = unpadded(line).split_once(' ')?;
     let (name, value) = rest.split_once(' ')?;
-    (DASHES.contains(&dash) && value.len() >= SIGNATURE_LEN_MIN).then_some((name, value))
+    // A program that lacks the dash, or reads it in another encoding, puts other signs in its place.
+    let is_dash = !dash.is_empty() && dash.chars().all(|c| c == '?' || !c.is_ascii());
+    (is_dash && value.len() >= SIGNATURE_LEN_MIN).then_some((name, value))
 }
 
 fn unpadded(line: &str) -> &str {
@@ -162,14 +147,13 @@ mod tests {
     fn restores_blanks_and_dashes_of_a_note() {
         let signature = "A".repeat(SIGNATURE_LEN_MIN);
         let text = format!("log\n7\nroot\n\n— log {signature}\n");
-        let mac = [&b"log\r7\rroot\r\r\xd1 log "[..], signature.as_bytes()].concat();
         let mut forms = vec![
-            mac,
             format!("\n{text}").into_bytes(),
             text.replace('\n', " \r\n").into_bytes(),
             text.replacen('\n', "\t\n", 1).into_bytes(),
         ];
-        forms.extend(DASHES.map(|dash| text.replace('—', dash).into_bytes()));
+        let dashes = ["?", "???", "\u{fffd}", "ΓÇö", "ÔÇö", "â€”", "‚Äî", "Ñ"];
+        forms.extend(dashes.map(|dash| text.replace('—', dash).into_bytes()));
         for saved in forms {
             assert_eq!(as_written(&saved), text.as_bytes(), "{saved:?}");
         }

@@ -1,8 +1,8 @@
 //! Passphrases, apart from what an editor has added to their files.
 //!
-//! Earlier releases took the first line of a file byte for byte, with its byte order mark. Their snapshots must still open.
+//! A stored snapshot can have the first line of the file byte for byte, or in another reading. So decryption tries several forms.
 
-use protocol::text::{self, DecodeError};
+use protocol::text::{self, DecodeError, Encoding, TextError};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
@@ -12,39 +12,43 @@ const MARK: char = '\u{feff}';
 #[derive(Clone, Debug)]
 pub struct Passphrase {
     typed: SecretString,
-    /// Form with which an earlier release encrypted, given the same file or variable.
-    verbatim: Option<SecretString>,
+    /// Other readings of the same file or variable.
+    others: Vec<SecretString>,
 }
 
 impl Passphrase {
-    /// Takes the first line of a file.
-    ///
-    /// # Errors
-    /// The file is not text.
+    /// Takes the first line of a file. Any bytes are a passphrase, except for damaged Unicode.
     pub fn of_file(bytes: &[u8]) -> Result<Self, DecodeError> {
         let verbatim = std::str::from_utf8(bytes).ok().map(|whole| {
             let line = whole.split('\n').next().unwrap_or_default();
             line.strip_suffix('\r').unwrap_or(line)
         });
         let is_utf16 = text::evident_encoding(bytes).is_some() && bytes.contains(&0);
+        let read_as = |encoding: Encoding| first_line(&encoding.decode_start(bytes));
         let typed = match (verbatim, text::decode(bytes)) {
             // If lines end with LF, a CR inside one is a part of the secret.
             (Some(line), _) if !is_utf16 && bytes.contains(&b'\n') => as_typed(line).into(),
             (Some(line), Err(_)) => as_typed(line).into(),
-            (_, decoded) => decoded?.lines().next().unwrap_or_default().into(),
+            (_, Err(error))
+                if error.problem != TextError::Utf32 && text::evident_encoding(bytes).is_none() =>
+            {
+                read_as(Encoding::WINDOWS_1252)
+            }
+            (_, decoded) => first_line(&decoded?),
         };
-        Ok(Self {
-            typed,
-            verbatim: verbatim.map(SecretString::from),
-        })
+        let mut others = Vec::from_iter(verbatim.map(SecretString::from));
+        if bytes.contains(&0) {
+            others.extend([Encoding::UTF_16LE, Encoding::UTF_16BE].map(read_as));
+        }
+        Ok(Self { typed, others })
     }
 
-    /// Returns a passphrase that encrypts as in earlier releases.
+    /// Returns a passphrase that encrypts with exactly this text.
     #[cfg(test)]
     pub(super) fn exactly(text: &str) -> Self {
         Self {
             typed: text.into(),
-            verbatim: None,
+            others: Vec::new(),
         }
     }
 
@@ -54,10 +58,10 @@ impl Passphrase {
         &self.typed
     }
 
-    /// Returns true if not even an earlier release has encrypted with this passphrase.
+    /// Returns true if each form is empty.
     #[must_use]
     pub fn is_nothing(&self) -> bool {
-        let mut forms = self.verbatim.iter().chain([&self.typed]);
+        let mut forms = self.others.iter().chain([&self.typed]);
         forms.all(|form| form.expose_secret().is_empty())
     }
 
@@ -65,9 +69,9 @@ impl Passphrase {
     fn forms(&self) -> Vec<SecretString> {
         // With this one, the owner can also type the passphrase, or save the file again without its mark.
         let marked = Zeroizing::new(["\u{feff}", self.typed.expose_secret()].concat());
-        let verbatim = self.verbatim.as_ref().map(ExposeSecret::expose_secret);
+        let others = self.others.iter().map(ExposeSecret::expose_secret);
         let mut forms = vec![self.typed.expose_secret()];
-        for form in verbatim.into_iter().chain([marked.as_str()]) {
+        for form in others.chain([marked.as_str()]) {
             if !forms.contains(&form) {
                 forms.push(form);
             }
@@ -93,9 +97,13 @@ impl From<&str> for Passphrase {
     fn from(given: &str) -> Self {
         Self {
             typed: as_typed(given).into(),
-            verbatim: Some(given.into()),
+            others: vec![given.into()],
         }
     }
+}
+
+fn first_line(text: &str) -> SecretString {
+    text.split(['\r', '\n']).next().unwrap_or_default().into()
 }
 
 fn as_typed(line: &str) -> &str {
@@ -121,6 +129,8 @@ mod tests {
             (b"a\rbc\n", "a\rbc", "a\rbc"),
             (b"a\0b\0c\0\r\0\n\0", "abc", "a\0b\0c\0\r\0"),
             (b"\xff\xfea\0b\0\xe9\0\r\0\n\0", "abé", "abé"),
+            (b"S\x01u\0f\0 \0d\0", "S\u{1}u\0f\0 \0d\0", "œuf d"),
+            (b"\xf8\xec\x8e\n", "øìŽ", "øìŽ"),
             (b"un \xe9t\xe9\r\n", "un été", "un été"),
             (b"\xef\xbb\xbf\r\nabc", "", "\u{feff}"),
         ] {

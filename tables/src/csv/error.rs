@@ -58,12 +58,10 @@ impl Place {
             return error.into();
         };
         let hint = match problem {
-            TextError::Unclear {
-                likely: Some(likely),
-            } => format!("pass `--encoding {likely}` and check the accents, or save the file as \"CSV UTF-8\""),
+            TextError::Unclear(likely) => format!("name the encoding, as in `--encoding {likely}`, and check the accents; or save the file as \"CSV UTF-8\""),
             TextError::Utf32 => "save the file as \"CSV UTF-8\"".to_owned(),
-            TextError::Unclear { likely: None } => "name the encoding with `--encoding`, or save the file as \"CSV UTF-8\"".to_owned(),
-            TextError::Invalid(_) | TextError::Mixed => "the file is damaged here, or joins parts in different encodings: correct this line. \
+            TextError::Mixed => "pass `--encoding macintosh`, `cp850` or another one if the whole file has it; otherwise correct this line".to_owned(),
+            TextError::Invalid(_) => "the file is damaged here, or joins parts in different encodings: correct this line. \
                 `--encoding` helps only if the whole file has another encoding".to_owned(),
         };
         self.error(problem.to_string()).with_hint(hint)
