@@ -26,7 +26,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: cargo dev quickstart
 
@@ -41,7 +41,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - run: git config --global core.autocrlf false
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: cargo build --locked && cargo test --locked --package souverain-system
         env: { AWS_LC_SYS_PREBUILT_NASM: "1" }
@@ -51,7 +51,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
       - run: tools/run cargo-deny --locked check
 
@@ -64,11 +64,11 @@ jobs:
       # Tests make namespaces, mount file systems and boot a system. The volumes let the container that they build use overlays.
       options: --privileged --init --shm-size 2g --volume /var/tmp --volume /tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 20 }
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: { go-version: "1.26", cache: false }
       - run: |
           git config --global --add safe.directory '*'
@@ -80,7 +80,7 @@ jobs:
           ./tests/coverage | tee -a "$GITHUB_STEP_SUMMARY"
           cp -r target/coverage/html target/site/coverage
           cp target/coverage/lcov.info target/site/coverage
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         if: github.ref == 'refs/heads/main'
         with: { path: target/site }
 
@@ -92,12 +92,12 @@ jobs:
       image: rust:1.95.0-bookworm
       options: --privileged --init --shm-size 2g --volume /var/tmp --volume /tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         # Some tests build an earlier release.
         with: { persist-credentials: false, fetch-depth: 0 }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 20 }
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with: { go-version: "1.26", cache: false }
       - run: git config --global --add safe.directory '*'
       - name: Run the long tests, with ten other lives each time
@@ -116,7 +116,7 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
 
   # This job runs the build scripts of all dependencies, so it has no right to sign or publish.
   packages:
@@ -129,9 +129,9 @@ jobs:
       image: rust:1.95.0-bookworm
       options: --privileged --init --volume /var/tmp
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 20 }
       - name: Install the tools for the test
         run: |
@@ -149,7 +149,7 @@ jobs:
       - run: packaging/reproduce
       - id: digest
         run: cd target && echo "digest=$(LC_ALL=C && sha256sum notes.md packages/* | sha256sum)" >> "$GITHUB_OUTPUT"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: |
@@ -166,7 +166,7 @@ jobs:
       contents: write
       id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with: { name: release }
       - name: Check that no other job has replaced the files
         env:
@@ -174,7 +174,7 @@ jobs:
         run: test "$(LC_ALL=C && sha256sum notes.md packages/* | sha256sum)" = "$DIGEST"
       - name: Sign all files with Sigstore
         id: sign
-        uses: actions/attest-build-provenance@v3
+        uses: actions/attest-build-provenance@v4
         with: { subject-path: packages/* }
       - name: Publish
         env:
