@@ -15,7 +15,8 @@ x-server: &server
   # Reaps the orphans of jobs, and passes signals on.
   init: true
   command: [serve, --listen, "0.0.0.0:8480"]
-  env_file: souverain.env
+  # Otherwise Compose would replace `$NAME` in a password.
+  env_file: [{ path: souverain.env, format: raw }]
   environment:
     SOUVERAIN_STATE: env:STATE_URL
     SOUVERAIN_CACHE_DIR: /cache

@@ -91,7 +91,7 @@ fn compose_file_runs_without_root() {
                 fleet.variables["SOUVERAIN_BLOCKS"]
             ));
             lines.push(format!(
-                "SOUVERAIN_HOSTS={HOST}\nSOUVERAIN_ANNOUNCE=https://{HOST}"
+                "SOUVERAIN_HOSTS={HOST}\nSOUVERAIN_ANNOUNCE=https://{HOST}\nPASSWORD=a$b #c"
             ));
             fleet
                 .sandbox
@@ -111,6 +111,8 @@ fn compose_file_runs_without_root() {
             let service = &config["services"]["server-1"];
             assert_eq!(service["user"], format!("{USER}:{USER}"));
             assert_eq!(service["read_only"], true);
+            // The output of `config` doubles each dollar sign.
+            assert_eq!(service["environment"]["PASSWORD"], "a$$b #c");
 
             let variables = serde_json::from_value(service["environment"].clone()).unwrap();
             let mounts = Vec::from_iter(
