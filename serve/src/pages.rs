@@ -1,4 +1,4 @@
-//! The reader and the portal. They are part of the program if `web/build` ran before Cargo.
+//! The reader and the portal. They are part of the program if Node was there when Cargo built it.
 
 use crate::{Refusal, ServeError};
 
@@ -25,7 +25,7 @@ fn built(name: &str, page: &'static str) -> Result<&'static str, ServeError> {
     match page {
         "" => Err(Refusal::NotFound.with(
             format!("this program was built without the {name}"),
-            "install a package; or install Node 20 or later, run `web/build` in the sources, and build the program again",
+            "install a package; or install Node 20 or later, and build the program again: in a clone, run `web/build` first",
         )),
         page => Ok(page),
     }

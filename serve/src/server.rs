@@ -271,6 +271,10 @@ fn warn_of_risks(config: &Config, address: SocketAddr) {
             "tickets and links name only the server that started last: pass the address of the balancer with `--announce`"
         );
     }
+    if let Err(missing) = crate::pages::portal() {
+        let Failure { error, hint, .. } = missing.failure();
+        tracing::warn!("{error}: {}", hint.unwrap_or_default());
+    }
     if !confine::is_supported() {
         tracing::warn!(
             "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other SQLite databases"
