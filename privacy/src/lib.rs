@@ -26,6 +26,7 @@ mod model;
 mod name_lists;
 mod output;
 mod path_field;
+pub mod person_columns;
 pub mod report;
 pub mod rules;
 pub mod schema;

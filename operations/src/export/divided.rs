@@ -235,7 +235,7 @@ impl Divided<'_> {
         let reach = Reach {
             has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
             shared: source.shared_tables(),
-            persons: source.persons()?,
+            persons: privacy::subject::DeliveredPersons::of(source)?,
             ..Reach::of_omissions(source.omissions())
         };
         let source: Box<dyn Source> = Box::new(source);

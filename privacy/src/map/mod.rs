@@ -10,6 +10,7 @@ mod links;
 mod owners;
 mod personal;
 mod places;
+mod print_personal;
 mod reference;
 pub(crate) mod seen;
 mod summary;

@@ -44,3 +44,15 @@ pub(crate) enum Treatment {
     Overwrite,
     Keep,
 }
+
+impl PersonalTable {
+    /// Returns true if the table has one row for each person.
+    pub(crate) fn has_persons(&self) -> bool {
+        let has_no_owner = self.about.is_empty() && self.personal_via.is_empty();
+        !self.shared && self.via.is_empty() && (has_no_owner || !self.identifiers.is_empty())
+    }
+
+    pub(crate) fn has_links(&self) -> bool {
+        !(self.via.is_empty() && self.identifiers.is_empty())
+    }
+}

@@ -10,9 +10,9 @@ use super::{
     map::SubjectMap,
     person,
     search::Search,
-    tenants::{TenantName, Tenants},
+    tenants::Tenants,
 };
-use crate::{PrivacyError, subset::RowSet};
+use crate::{PrivacyError, subset::RowSet, tenant::TenantName};
 
 /// Relation of a row to the tenant of a limited request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

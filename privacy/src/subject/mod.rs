@@ -10,7 +10,6 @@
 mod access;
 mod addresses;
 mod erase;
-mod evidence;
 mod files;
 mod folder;
 mod found;
@@ -28,8 +27,8 @@ mod tenants;
 mod traces;
 
 pub use crate::model::secret_texts::without_secrets as text_without_secrets;
+pub use crate::tenant::TenantName;
 pub use access::{ExportedFile, Language, PersonalData, Scope};
-pub(crate) use erase::PersonColumns;
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
     Forwarded, PlannedErasure, Published, Reach, RestoreWarnings, Restored, Shapes, Step,
@@ -40,9 +39,9 @@ pub use person::Who;
 pub use requests::{
     Register, Request, RequestKind, lost_erasures, open_request, requests, requests_unchecked,
 };
-pub use tenants::{TenantName, TenantScope};
+pub use tenants::TenantScope;
 
-use crate::{PrivacyError, Problem, Reason};
+use crate::{PrivacyError, Problem, Reason, person_columns::evidence};
 
 fn failure(what: impl Into<String>, hint: impl Into<String>) -> PrivacyError {
     PrivacyError::Subject(Problem::new(what, hint))

@@ -1,11 +1,7 @@
 //! The tenants that a request covers, and the tenants of the rows in one database.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
 use tables::{schema::Schema, values::Type};
 
 use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal, search::all_columns};
@@ -16,15 +12,8 @@ use crate::{
     map::Map,
     model::Model,
     subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
+    tenant::TenantName,
 };
-
-/// Name of a tenant, as the operator gives it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, rename_all = "lowercase")]
-pub enum TenantName {
-    Key { column: String, value: String },
-    Schema(String),
-}
 
 /// The tenants whose rows a command may touch.
 #[derive(Clone, Debug, Default)]
@@ -34,49 +23,6 @@ pub enum TenantScope {
     Unspecified,
     One(TenantName),
     All,
-}
-
-impl From<Tenant> for TenantName {
-    fn from(Tenant { column, value }: Tenant) -> Self {
-        Self::Key { column, value }
-    }
-}
-
-impl fmt::Display for TenantName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Key { column, value } => write!(f, "{column}={value}"),
-            Self::Schema(name) => write!(f, "schema {name}"),
-        }
-    }
-}
-
-impl TenantName {
-    /// Returns the name of the same kind for another id.
-    #[must_use]
-    pub fn with_value(&self, value: &str) -> Self {
-        match self {
-            Self::Key { column, .. } => Self::Key {
-                column: column.clone(),
-                value: value.to_owned(),
-            },
-            Self::Schema(_) => Self::Schema(value.to_owned()),
-        }
-    }
-
-    #[must_use]
-    pub fn value(&self) -> &str {
-        match self {
-            Self::Key { value, .. } | Self::Schema(value) => value,
-        }
-    }
-
-    pub(super) fn column(&self) -> Option<&str> {
-        match self {
-            Self::Key { column, .. } => Some(column),
-            Self::Schema(_) => None,
-        }
-    }
 }
 
 impl TenantScope {

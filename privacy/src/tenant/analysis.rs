@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tables::schema::{Edit, Schema};
 
 use super::conceal::RemovalCache;
-use crate::{PrivacyError, map::Map, model::Model, subject::PersonColumns};
+use crate::{PrivacyError, map::Map, model::Model, person_columns::PersonColumns};
 
 self_cell::self_cell!(
     struct Modelled {

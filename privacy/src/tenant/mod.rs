@@ -11,6 +11,7 @@ mod division;
 mod draft;
 mod files;
 mod lookup;
+mod name;
 pub mod put_back;
 mod secrets;
 #[cfg(test)]
@@ -50,6 +51,7 @@ pub use files::{
     FileClaims, FileDigest, FileDigests, FileIndex, FilePattern, FileWatch, SelectedFiles, Tree,
 };
 pub use lookup::dangling::BrokenKeys;
+pub use name::TenantName;
 
 use self::{
     analysis::Analysis,
@@ -61,7 +63,7 @@ use crate::{
     input::{Input, Row},
     large_objects::{add_large_objects, holds_large_object},
     output::Output,
-    subject::{DeliveredPersons, PersonColumns, TenantName},
+    person_columns::{PersonColumns, PersonRows},
     subset::{OwnerCount, Request, Seed, Subset, TableCount, Tenant, settled::Extent},
 };
 
@@ -288,8 +290,7 @@ impl<'a> TenantSource<'a> {
     }
 
     /// Reads the selected rows that name persons.
-    pub fn persons(&mut self) -> Result<DeliveredPersons, PrivacyError> {
-        let mut found = DeliveredPersons::new(&self.database_name());
+    pub fn read_persons(&mut self, found: &mut impl PersonRows) -> Result<(), PrivacyError> {
         let mut input = Input::new(
             Box::new(&mut *self.input.database),
             &self.input.progress.uncounted(),
@@ -320,7 +321,7 @@ impl<'a> TenantSource<'a> {
                 )
             })?;
         }
-        Ok(found)
+        Ok(())
     }
 
     #[must_use]

@@ -46,7 +46,6 @@ pub use forward::{Addressee, Forwarded, Published};
 pub use held::Reach;
 pub use list::ErasureList;
 pub use restore::{RestoreWarnings, Restored};
-pub(crate) use shape::PersonColumns;
 pub use shape::Shapes;
 pub use step::{Action, Step};
 

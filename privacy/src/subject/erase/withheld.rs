@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map as Object, Value, json};
-use tables::schema::{ColumnDefinition, Schema, Table};
+use tables::schema::{Schema, Table};
 
 use super::{entry_map, held::Reach, list::Erasure, origin::Exports};
 use crate::{
     PrivacyError,
     map::{Map, Owner},
+    person_columns::may_be_reused,
     subject::{
         evidence,
         found::Found,
@@ -129,16 +130,6 @@ pub(super) fn remove(
             .retain(|digest| !removed.contains(digest) || shown.contains(digest));
     }
     Ok(keyed)
-}
-
-/// Returns true if the engine gives the key of a deleted row to the next one, as SQLite does by default.
-pub(super) fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
-    let domain = &table.columns[key].domain;
-    !schema.syntax.features().is_strict
-        && domain.is_number()
-        && !schema
-            .definition(table, key)
-            .is_some_and(ColumnDefinition::never_reuses_keys)
 }
 
 /// Returns the identifiers in the tenant's own rows of the person.

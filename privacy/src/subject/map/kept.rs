@@ -42,7 +42,7 @@ pub(in crate::subject) fn lend_rules(
                 ..rule.clone()
             };
             for table in schema.named(name) {
-                proposed.adapt(table, &referring);
+                super::adapt_rule(proposed, table, &referring);
                 tables.insert(table.index);
             }
         }

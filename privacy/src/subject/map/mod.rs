@@ -2,7 +2,6 @@
 
 pub(super) mod kept;
 mod of_plan;
-mod print;
 mod propose;
 mod stored;
 #[cfg(test)]
@@ -20,12 +19,14 @@ pub(super) use crate::map::Treatment;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
-    map::{Map, OwnerLine, Reference, ReferenceKind, ResolvedMap, Role, has_values},
+    map::{Map, OwnerLine, Reference, ResolvedMap, Role, has_values},
     model::Model,
     spelling::{DateStyle, WrittenDate},
 };
 
 /// Positions of tables, each with that of a column.
+pub(super) use crate::person_columns::{all_references, referring_columns};
+
 type Columns = BTreeSet<(usize, usize)>;
 
 /// End of the time for which rows are kept.
@@ -161,7 +162,7 @@ impl SubjectMap {
         let lines = map.owner_lines(schema);
         for (name, declared) in &map.personal {
             for table in schema.named(name) {
-                let rule = declared.resolve(table, &referring).map_err(|problem| {
+                let rule = resolve_rule(declared, table, &referring).map_err(|problem| {
                     let problem = problem.at(format_args!("[personal.{name}]"));
                     map.places.locate("personal", name, problem)
                 });
@@ -242,173 +243,164 @@ impl SubjectMap {
     }
 }
 
-impl PersonalTable {
-    fn resolve(&self, table: &Table, referring: &Columns) -> Result<TableRule, Problem> {
-        self.check(table, referring)?;
-        let columns = |names: &[String]| -> Result<Vec<usize>, Problem> {
-            names.iter().map(|name| Ok(table.column(name)?)).collect()
-        };
-        let texts = |texts: &BTreeMap<String, String>| -> Result<BTreeMap<usize, String>, Problem> {
-            texts
-                .iter()
-                .map(|(name, text)| Ok((table.column(name)?, text.clone())))
-                .collect()
-        };
-        Ok(TableRule {
-            identifiers: columns(&self.identifiers)?,
-            via: columns(&self.via)?,
-            about: columns(&self.about)?,
-            personal_without: self
-                .personal_without
-                .as_ref()
-                .map(|name| table.column(name))
-                .transpose()?,
-            personal_via: columns(&self.personal_via)?,
-            tenants_when: Vec::new(),
-            is_shared: self.shared,
-            names_owner: self.names_owner,
-            verified: (self.verified.iter().map(|name| table.column(name)).next()).transpose()?,
-            provided: columns(&self.provided)?,
-            hidden: columns(&self.hidden)?,
-            language: self
-                .language
-                .as_ref()
-                .map(|name| table.column(name))
-                .transpose()?,
-            descriptions: texts(&self.descriptions)?,
-            treatment: self.erase.or((!self.shared).then_some(Treatment::Delete)),
-            overwrite: columns(&self.overwrite)?,
-            replacements: texts(&self.replacements)?,
-            retention: self.retention(table)?,
-            declared: self.clone(),
-        })
-    }
-
-    fn check(&self, table: &Table, referring: &Columns) -> Result<(), Problem> {
-        if table.is_shadow {
-            return Err(Problem::new(
-                "cannot search the rows of a virtual table",
-                "erase its rows in the application, and list it in `not-personal`",
-            ));
-        }
-        for name in self.via.iter().chain(&self.about).chain(&self.personal_via) {
-            if !referring.contains(&(table.index, table.column(name)?)) {
-                return Err(Problem::new(
-                    format!("the column {name} refers to no table"),
-                    "declare a [[reference]] from it: docs/map.md",
-                ));
-            }
-        }
-        if self.personal_without.is_some()
-            && (self.about.is_empty() || self.shared || self.has_links())
-        {
-            return Err(Problem::new(
-                "`personal-without` needs `about`, and neither `via`, `identifiers` nor `shared`",
-                "name the reference to the person in `about`",
-            ));
-        }
-        if self.shared && self.has_links() {
-            return Err(Problem::new(
-                "a shared table has neither `via` nor `identifiers`",
-                "remove `shared` if each row belongs to one person",
-            ));
-        }
-        if (self.names_owner && (self.via.is_empty() || self.identifiers.is_empty()))
-            || (self.verified.is_some() && !self.names_owner)
-        {
-            return Err(Problem::new(
-                "`names-owner` or `verified` has no effect",
-                "write `names-owner = true` beside `via` and `identifiers`",
-            ));
-        }
-        if !self.overwrite.is_empty() && self.erase != Some(Treatment::Overwrite) {
-            return Err(Problem::new(
-                "`overwrite` has no effect",
-                "add `erase = \"overwrite\"`",
-            ));
-        }
-        Ok(())
-    }
-
-    fn retention(&self, table: &Table) -> Result<Option<Retention>, Problem> {
-        let has_ground = self
-            .ground
+fn resolve_rule(
+    rule: &PersonalTable,
+    table: &Table,
+    referring: &Columns,
+) -> Result<TableRule, Problem> {
+    check_rule(rule, table, referring)?;
+    let columns = |names: &[String]| -> Result<Vec<usize>, Problem> {
+        names.iter().map(|name| Ok(table.column(name)?)).collect()
+    };
+    let texts = |texts: &BTreeMap<String, String>| -> Result<BTreeMap<usize, String>, Problem> {
+        texts
+            .iter()
+            .map(|(name, text)| Ok((table.column(name)?, text.clone())))
+            .collect()
+    };
+    Ok(TableRule {
+        identifiers: columns(&rule.identifiers)?,
+        via: columns(&rule.via)?,
+        about: columns(&rule.about)?,
+        personal_without: rule
+            .personal_without
             .as_ref()
-            .is_some_and(|ground| !ground.trim().is_empty());
-        match (
-            self.erase == Some(Treatment::Keep),
-            has_ground,
-            &self.until,
-            self.years,
-            &self.since,
-        ) {
-            (false, false, None, None, None) => Ok(None),
-            (true, true, Some(until), None, None) => match until.parse() {
-                Ok(date) => Ok(Some(Retention::Until(date))),
-                Err(_) => Err(Problem::new(
-                    format!("{until:?} is not a date"),
-                    "write a date such as \"2036-12-31\"",
-                )),
-            },
-            (true, true, None, Some(years), Some(since)) => Ok(Some(Retention::Years {
-                years,
-                since: table.column(since)?,
-            })),
-            _ => Err(Problem::new(
-                "kept rows need `erase = \"keep\"`, a legal ground and an end date",
-                "write `ground`, and either `until = \"2036-12-31\"`, or `years = 10` with `since = \"COLUMN\"`",
+            .map(|name| table.column(name))
+            .transpose()?,
+        personal_via: columns(&rule.personal_via)?,
+        tenants_when: Vec::new(),
+        is_shared: rule.shared,
+        names_owner: rule.names_owner,
+        verified: (rule.verified.iter().map(|name| table.column(name)).next()).transpose()?,
+        provided: columns(&rule.provided)?,
+        hidden: columns(&rule.hidden)?,
+        language: rule
+            .language
+            .as_ref()
+            .map(|name| table.column(name))
+            .transpose()?,
+        descriptions: texts(&rule.descriptions)?,
+        treatment: rule.erase.or((!rule.shared).then_some(Treatment::Delete)),
+        overwrite: columns(&rule.overwrite)?,
+        replacements: texts(&rule.replacements)?,
+        retention: retention(rule, table)?,
+        declared: rule.clone(),
+    })
+}
+
+fn check_rule(rule: &PersonalTable, table: &Table, referring: &Columns) -> Result<(), Problem> {
+    if table.is_shadow {
+        return Err(Problem::new(
+            "cannot search the rows of a virtual table",
+            "erase its rows in the application, and list it in `not-personal`",
+        ));
+    }
+    for name in rule.via.iter().chain(&rule.about).chain(&rule.personal_via) {
+        if !referring.contains(&(table.index, table.column(name)?)) {
+            return Err(Problem::new(
+                format!("the column {name} refers to no table"),
+                "declare a [[reference]] from it: docs/map.md",
+            ));
+        }
+    }
+    if rule.personal_without.is_some() && (rule.about.is_empty() || rule.shared || rule.has_links())
+    {
+        return Err(Problem::new(
+            "`personal-without` needs `about`, and neither `via`, `identifiers` nor `shared`",
+            "name the reference to the person in `about`",
+        ));
+    }
+    if rule.shared && rule.has_links() {
+        return Err(Problem::new(
+            "a shared table has neither `via` nor `identifiers`",
+            "remove `shared` if each row belongs to one person",
+        ));
+    }
+    if (rule.names_owner && (rule.via.is_empty() || rule.identifiers.is_empty()))
+        || (rule.verified.is_some() && !rule.names_owner)
+    {
+        return Err(Problem::new(
+            "`names-owner` or `verified` has no effect",
+            "write `names-owner = true` beside `via` and `identifiers`",
+        ));
+    }
+    if !rule.overwrite.is_empty() && rule.erase != Some(Treatment::Overwrite) {
+        return Err(Problem::new(
+            "`overwrite` has no effect",
+            "add `erase = \"overwrite\"`",
+        ));
+    }
+    Ok(())
+}
+
+fn retention(rule: &PersonalTable, table: &Table) -> Result<Option<Retention>, Problem> {
+    let has_ground = rule
+        .ground
+        .as_ref()
+        .is_some_and(|ground| !ground.trim().is_empty());
+    match (
+        rule.erase == Some(Treatment::Keep),
+        has_ground,
+        &rule.until,
+        rule.years,
+        &rule.since,
+    ) {
+        (false, false, None, None, None) => Ok(None),
+        (true, true, Some(until), None, None) => match until.parse() {
+            Ok(date) => Ok(Some(Retention::Until(date))),
+            Err(_) => Err(Problem::new(
+                format!("{until:?} is not a date"),
+                "write a date such as \"2036-12-31\"",
             )),
-        }
+        },
+        (true, true, None, Some(years), Some(since)) => Ok(Some(Retention::Years {
+            years,
+            since: table.column(since)?,
+        })),
+        _ => Err(Problem::new(
+            "kept rows need `erase = \"keep\"`, a legal ground and an end date",
+            "write `ground`, and either `until = \"2036-12-31\"`, or `years = 10` with `since = \"COLUMN\"`",
+        )),
     }
+}
 
-    /// Removes the columns that a table does not have. Returns false if the rule can then find no row.
-    fn adapt(&mut self, table: &Table, referring: &Columns) -> bool {
-        let exists = |name: &String| table.column(name).is_ok();
-        let refers = |name: &String| {
-            table
-                .column(name)
-                .is_ok_and(|column| referring.contains(&(table.index, column)))
-        };
-        let had_links = self.has_links();
-        // Without one of its owners, the row of a tenant could seem to be personal.
-        let had_owners = !self.personal_via.is_empty();
-        if !self.personal_via.iter().all(refers) {
-            self.personal_via.clear();
-        }
-        for names in [
-            &mut self.identifiers,
-            &mut self.provided,
-            &mut self.hidden,
-            &mut self.overwrite,
-        ] {
-            names.retain(exists);
-        }
-        self.via.retain(refers);
-        self.about.retain(refers);
-        self.personal_without
-            .take_if(|name| !exists(name) || self.about.is_empty());
-        self.replacements.retain(|name, _| exists(name));
-        (
-            self.language,
-            self.descriptions,
-            self.names_owner,
-            self.verified,
-        ) = Default::default();
-        if self.since.take_if(|since| !exists(since)).is_some() {
-            (self.years, self.until) = (None, Some(Date::MAX.to_string()));
-        }
-        (self.has_links() || !had_links) && !(had_owners && self.has_persons())
+/// Removes the columns that a table does not have. Returns false if the rule can then find no row.
+fn adapt_rule(rule: &mut PersonalTable, table: &Table, referring: &Columns) -> bool {
+    let exists = |name: &String| table.column(name).is_ok();
+    let refers = |name: &String| {
+        table
+            .column(name)
+            .is_ok_and(|column| referring.contains(&(table.index, column)))
+    };
+    let had_links = rule.has_links();
+    // Without one of its owners, the row of a tenant could seem to be personal.
+    let had_owners = !rule.personal_via.is_empty();
+    if !rule.personal_via.iter().all(refers) {
+        rule.personal_via.clear();
     }
-
-    /// Returns true if the table has one row for each person.
-    pub(crate) fn has_persons(&self) -> bool {
-        let has_no_owner = self.about.is_empty() && self.personal_via.is_empty();
-        !self.shared && self.via.is_empty() && (has_no_owner || !self.identifiers.is_empty())
+    for names in [
+        &mut rule.identifiers,
+        &mut rule.provided,
+        &mut rule.hidden,
+        &mut rule.overwrite,
+    ] {
+        names.retain(exists);
     }
-
-    fn has_links(&self) -> bool {
-        !(self.via.is_empty() && self.identifiers.is_empty())
+    rule.via.retain(refers);
+    rule.about.retain(refers);
+    rule.personal_without
+        .take_if(|name| !exists(name) || rule.about.is_empty());
+    rule.replacements.retain(|name, _| exists(name));
+    (
+        rule.language,
+        rule.descriptions,
+        rule.names_owner,
+        rule.verified,
+    ) = Default::default();
+    if rule.since.take_if(|since| !exists(since)).is_some() {
+        (rule.years, rule.until) = (None, Some(Date::MAX.to_string()));
     }
+    (rule.has_links() || !had_links) && !(had_owners && rule.has_persons())
 }
 
 /// Returns a map for an older schema of its database. Tables that are not among the `later_tables` get the proposed rules.
@@ -423,7 +415,10 @@ pub(super) fn adapted(
     let mut unusable = Vec::new();
     for (name, rule) in &mut map.personal {
         let tables = schema.named(name);
-        if !tables.iter().all(|table| rule.adapt(table, &referring)) {
+        if !tables
+            .iter()
+            .all(|table| adapt_rule(rule, table, &referring))
+        {
             unusable.push(name.clone());
         }
     }
@@ -477,36 +472,6 @@ pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
         .map(Table::name)
         .collect();
     left.into_iter().map(str::to_owned).collect()
-}
-
-/// Returns the references between all tables. The tables that no tenant gets can have personal data too.
-pub(super) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
-    let mut links = map.with_roles(schema, map.all_references(schema)?.roles)?;
-    // A line of `[links]` gives a row to no tenant, but `via` can give it to a person.
-    for reference in links
-        .references
-        .iter_mut()
-        .filter(|one| one.kind != ReferenceKind::Plain)
-    {
-        let table = &schema.tables[reference.child.table];
-        let mut via = map
-            .personal
-            .get(table.name())
-            .into_iter()
-            .flat_map(|rule| &rule.via);
-        reference.is_owned |= via.any(|name| {
-            table
-                .column(name)
-                .is_ok_and(|column| reference.child.columns.contains(&column))
-        });
-    }
-    Ok(links)
-}
-
-pub(super) fn referring_columns(links: &ResolvedMap) -> Columns {
-    let keys = links.references.iter().map(|reference| &reference.child);
-    keys.flat_map(|key| key.columns.iter().map(|&column| (key.table, column)))
-        .collect()
 }
 
 /// Returns the number of references that use a column.

@@ -12,7 +12,7 @@ use crate::{
     },
     input::Row,
     model::names::{short_name, singular, words},
-    subject::text_without_secrets,
+    model::secret_texts::without_secrets as text_without_secrets,
 };
 
 /// Words in the names of tables of settings.

@@ -9,12 +9,12 @@ use crate::{
     detect::{column_name::has_word, secret_names::secret_word},
     json::Json,
     jsonb,
+    model::secret_texts::without_secrets as text_without_secrets,
     model::{
         names::{short_name, singular, words},
         secrets::without_secrets,
     },
     schema::{Array, hstore},
-    subject::text_without_secrets,
 };
 
 /// Words for secrets that also name things, such as currencies and diplomas.

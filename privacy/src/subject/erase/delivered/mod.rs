@@ -29,7 +29,9 @@ use super::{
 use crate::{
     PrivacyError,
     input::Row,
+    person_columns::PersonRows,
     subject::person::{self, Digest},
+    tenant::TenantSource,
 };
 
 const ID_LEN: usize = 16;
@@ -79,12 +81,14 @@ pub(super) struct Note {
 }
 
 impl DeliveredPersons {
-    /// `database` has the engine and the name, as in [`super::Addressee::database`].
-    pub(crate) fn new(database: &str) -> Self {
-        Self {
-            database: tag(database),
+    /// Reads the selected rows that name persons.
+    pub fn of(source: &mut TenantSource<'_>) -> Result<Self, PrivacyError> {
+        let mut found = Self {
+            database: tag(&source.database_name()),
             ..Self::default()
-        }
+        };
+        source.read_persons(&mut found)?;
+        Ok(found)
     }
 
     /// Returns the tables of the notes. A home must store them before the notes.
@@ -175,9 +179,10 @@ impl DeliveredPersons {
         }
         open.into_keys().collect()
     }
+}
 
-    /// Notes that the delivery has a table.
-    pub(crate) fn add_table(&mut self, columns: &PersonColumns, has_rows: bool) {
+impl PersonRows for DeliveredPersons {
+    fn add_table(&mut self, columns: &PersonColumns, has_rows: bool) {
         let shape = &columns.shape;
         self.tables.push(shape.table.clone());
         self.reusing
@@ -186,8 +191,7 @@ impl DeliveredPersons {
             .extend(has_rows.then(|| (columns.shape_id, shape.clone())));
     }
 
-    /// Notes a row with all its columns. `is_shown` is false for those that the tenant does not get.
-    pub(crate) fn add_row(
+    fn add_row(
         &mut self,
         columns: &PersonColumns,
         row: Row<'_>,
