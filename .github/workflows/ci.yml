@@ -93,8 +93,7 @@ jobs:
       options: --privileged --init --shm-size 2g --volume /var/tmp --volume /tmp
     steps:
       - uses: actions/checkout@v7
-        # Some tests build an earlier release.
-        with: { persist-credentials: false, fetch-depth: 0 }
+        with: { persist-credentials: false }
       - uses: actions/setup-node@v7
         with: { node-version: 20 }
       - uses: actions/setup-go@v7

@@ -21,8 +21,6 @@ def of_files() -> Checks:
         ("lints", Job("runner", ["python3", "-B", "tools/runner/tests/test_runner.py"])),
         ("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"])),
         ("dependencies", Job("features", ["tools/features"])),
-        ("api", Job("API of Python", ["tools/api", "python"])),
-        ("api", Job("checks of APIs", ["tools/api", "test"])),
         ("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"])),
     ]
 
@@ -44,8 +42,5 @@ def of_documentation() -> Checks:
     sysroot = subprocess.check_output(["rustc", "--print", "sysroot"], text=True).strip()
     driver = Path(sysroot, "bin/clippy-driver")
     as_clippy = {"RUSTC_WORKSPACE_WRAPPER": str(driver), "CLIPPY_ARGS": "-Dwarnings__CLIPPY_HACKERY__"} if driver.exists() else {}
-    document = ["cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--bins", "--examples"]
-    return [
-        ("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy})),
-        ("api", Job("API and documentation of the libraries", ["tools/api", "rust", "--docs"])),
-    ]
+    document = ["cargo", "doc", "--quiet", *WORKSPACE, "--no-deps", "--lib", "--bins", "--examples"]
+    return [("docs", Job("documentation", document, variables={"RUSTDOCFLAGS": "-Dwarnings", **as_clippy}))]

@@ -2,11 +2,11 @@
 
   main (default)  the main job and every crate, with SQLite, PostgreSQL and age
   more            the other tests, with their real components, and all checks
-  long            the tests at their full size, and that of the previous release
+  long            the tests at their full size
   failed          the tests and checks that failed when they last ran
   NAME            the tests whose names contain it, such as clock::works_with or privacy/src; with a part, only those in it
   tests           the tests of main and more, without the checks
-  format, lints, dependencies, docs, api, site, packages
+  format, lints, dependencies, docs, site, packages
                   one group of the checks
 
   --no-install    installs no Debian packages

@@ -8,7 +8,7 @@ from pathlib import Path
 from suites import Suite
 
 # Groups of the checks in `more`.
-CHECKS = ["format", "lints", "dependencies", "docs", "api", "site", "packages"]
+CHECKS = ["format", "lints", "dependencies", "docs", "site", "packages"]
 # End of the name of a test that runs at its full size.
 LONG = " (long)"
 FAILURES = Path("target/failed-tests.txt")

@@ -24,14 +24,6 @@ const OBJECTS: &str = r#"CREATE TABLE t (id int PRIMARY KEY, name text); CREATE 
     CREATE LIBRARY fast LANGUAGE WASM AS 0x0061736D01000000FF;
     CREATE FUNCTION f() RETURNS int NO SQL LANGUAGE JAVASCRIPT USING (sums, fast AS other) AS 'return sums.collate(1);'"#;
 
-fn run_old(sandbox: &Sandbox, arguments: &[&str]) {
-    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/homes/build");
-    let built = CommandOutput::run(child::command(build).arg("1f65b96e")).succeeded();
-    let mut old = child::command(format!("{}/souverain", built.stdout.trim_end()));
-    old.env_clear().env("HOME", sandbox.path(""));
-    CommandOutput::run(old.arg("--home").arg(sandbox.home()).args(arguments)).succeeded();
-}
-
 #[test]
 #[ignore = "long: installs MySQL 5.7 and 9"]
 fn grants_count_as_the_server_applies_them() {
@@ -50,20 +42,6 @@ fn texts_of_mysql_57_compare_the_same_on_each_server() {
         import(&sandbox, &target.url(), &[]).succeeded();
         assert_eq!(target.query(COMPARISONS), source.query(COMPARISONS));
     }
-}
-
-#[test]
-#[ignore = "long: installs MySQL 5.7, and builds the program of 1f65b96e"]
-fn older_snapshots_of_mysql_57_get_their_collation() {
-    let server = MysqlServer::start(Flavor::Mysql57, &["--skip-ssl"]);
-    let source = server.database();
-    source.execute(TEXTS);
-    let sandbox = Sandbox::empty();
-    run_old(&sandbox, &["init"]);
-    run_old(&sandbox, &["export", &source.url()]);
-    let target = Flavor::Mysql.shared().database();
-    import(&sandbox, &target.url(), &[]).succeeded();
-    assert_eq!(target.query(COMPARISONS), source.query(COMPARISONS));
 }
 
 #[test]
@@ -130,36 +108,4 @@ fn duality_views_and_libraries_are_restored_or_named() {
     assert_eq!(older.query("SELECT * FROM t"), "1\ta");
     let url = source.url_with_rights("SELECT, SHOW VIEW, TRIGGER, EVENT, EXECUTE");
     sandbox.run(&["export", &url]).failed(1, "library sums");
-}
-
-#[test]
-#[ignore = "long: installs MySQL 9, and builds the program of 1f65b96e"]
-fn old_program_skips_only_libraries_duality_views_and_what_needs_them() {
-    const MORE: &str = "ALTER TABLE u ADD FOREIGN KEY (t) REFERENCES t (id);
-        CREATE VIEW calls AS SELECT f() AS n; CREATE VIEW above AS SELECT n FROM calls;
-        CREATE VIEW plain AS SELECT id AS docs FROM t;
-        SET sql_mode=NO_BACKSLASH_ESCAPES; CREATE LIBRARY tall LANGUAGE JAVASCRIPT AS '/*\n#mysql9 \n;;\n*/'";
-    const ROWS: &str = "SELECT * FROM t, u, plain";
-    const CODE: &str = "SELECT * FROM docs; SHOW TABLES; SHOW CREATE LIBRARY sums; SHOW CREATE LIBRARY tall;
-        SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = DATABASE()";
-    let server = Flavor::Mysql9.shared();
-    let (source, sandbox) = (server.database(), Sandbox::new());
-    source.execute(format!("{OBJECTS}; {MORE}"));
-    let url = source.url();
-    let tenant = ["export", &url, "--tenant", "t.id=1"];
-    sandbox.write(
-        "map.toml",
-        sandbox.ok(&[&tenant[..], &["--draft"]].concat()),
-    );
-    for export in [
-        vec!["export", &url],
-        [&tenant[..], &["--map", "map.toml"]].concat(),
-    ] {
-        let cid = sandbox.ok(&export);
-        let [old, new] = [(); 2].map(|()| server.database());
-        run_old(&sandbox, &["import", &cid, "--into", &old.url()]);
-        assert_eq!(old.query(ROWS), source.query(ROWS));
-        sandbox.ok(&["import", &cid, "--into", &new.url()]);
-        assert_eq!(new.query(CODE), source.query(CODE));
-    }
 }

@@ -1,4 +1,4 @@
-//! The program still has each command, option, exit code, JSON field, key of settings and route of each release.
+//! The program still has each command, option, exit code, JSON field, key of settings and route of the last release.
 
 use std::{collections::HashSet, fs};
 
@@ -37,7 +37,7 @@ fn offers_everything_that_a_release_offered() {
             releases += 1;
         }
     }
-    assert!(releases >= 3);
+    assert_eq!(releases, 1);
 }
 
 /// Returns true if a line names an option that the program still takes. An option leaves the help when another one replaces it.

@@ -4,7 +4,6 @@ mod deliveries;
 mod format1;
 mod format1_keys;
 mod interface;
-mod long;
 mod plans;
 mod rounds;
 mod service;

@@ -1,1 +1,0 @@
-"""Lists and compares public APIs for tools/api."""
