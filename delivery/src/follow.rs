@@ -174,8 +174,6 @@ pub fn wait_for_round(
         rounds: *rounds,
     };
     match client.ask(Ask::News(known)) {
-        // The server has gone back to an earlier release.
-        Err(DeliveryError::Refused(Refusal::Malformed)) => wait(subscription, client),
         Ok(Answer::News(sizes)) => {
             *rounds = sizes.rounds;
             Ok(sizes != known)

@@ -74,8 +74,7 @@ impl Rekey<'_> {
                 solution,
             });
             match is_done {
-                // Earlier servers refuse this request as malformed, but withdraw the keys that a node brought anyway.
-                Ok(true) | Err(DeliveryError::Refused(Refusal::Malformed)) => {
+                Ok(true) => {
                     subscription.keys.retiring.retain(|other| *other != key);
                     subscription.keys.retired.push(key);
                 }

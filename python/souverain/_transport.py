@@ -174,7 +174,7 @@ def retry_after(error: Error) -> int | None:
 
 
 def _refusal(response: HTTPResponse) -> Error:
-    # Proxies and earlier servers send no `retryable`.
+    # Proxies send no `retryable`.
     is_temporary = response.status in TEMPORARY_STATUSES or response.status == 429
     try:
         problem = json.loads(response.read(PROBLEM_BYTES_MAX))

@@ -3,8 +3,7 @@
 //! A statement ends with `;`. Routines, triggers and events contain that character, and each has its own mode for quotes. They
 //! stand in a *block* between two `DELIMITER` commands of the stock clients, whose end needs no lexer.
 //!
-//! Earlier versions refuse a script with a statement that they do not know. So each line of such a statement has a *mark*, which
-//! they take for the start of a comment.
+//! In a stored script, each line of a statement for MySQL 9 can have a *mark*, which makes it a comment for the stock clients.
 
 use std::{borrow::Cow, ops::Range};
 
@@ -38,15 +37,6 @@ pub(crate) fn block(sql: &str) -> String {
         delimiter.push(';');
     }
     format!("{OPENING}{delimiter}\n{sql}\n{delimiter}{CLOSING}\n")
-}
-
-/// Returns a statement or a block in the form that earlier versions skip.
-pub(crate) fn marked(statement: &str) -> String {
-    String::from_iter(
-        statement
-            .split_inclusive('\n')
-            .flat_map(|line| [MARK, line]),
-    )
 }
 
 /// Returns the position of each statement or block, without the comments between them.
@@ -155,6 +145,17 @@ mod tests {
         let spans = statements(&sql).unwrap().into_iter();
         let found = Vec::from_iter(spans.map(|span| content(&sql[span])));
         assert_eq!(found, [("DO ';'", false), (body, true), ("DO 2", false)]);
+    }
+
+    #[test]
+    fn reads_a_marked_statement() {
+        let sql = "#mysql9 CREATE VIEW v AS\n#mysql9 SELECT 1;\n";
+        let spans = statements(sql).expect("splits");
+        let found = Vec::from_iter(spans.into_iter().map(|span| unmarked(&sql[span])));
+        assert!(
+            matches!(&found[..], [one] if one.starts_with("CREATE VIEW v AS\nSELECT 1")),
+            "{found:?}"
+        );
     }
 
     #[test]

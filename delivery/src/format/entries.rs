@@ -95,7 +95,7 @@ pub fn is_inline(cid: &Cid) -> bool {
     cid.hash().code() == HASH_IDENTITY
 }
 
-/// Returns the last subject of a delivery of a plan with `every`. It is not inline, so earlier releases ignore it.
+/// Returns the last subject of a delivery of a plan with `every`.
 pub(crate) fn frequent_mark() -> Cid {
     raw_cid(&sha256(b"souverain/frequent/v1\n"))
 }

@@ -74,7 +74,7 @@ fn local_time(
         Ok(Answer::Clock(clock_ms)) => {
             asked_ms.saturating_sub(clock_ms.saturating_sub(round.time_ms))
         }
-        // A mirror, or an earlier release.
+        // A mirror has no such clock.
         Err(DeliveryError::Refused(Refusal::Malformed)) => round.time_ms,
         answer => return answer.and(Err(unexpected())),
     };

@@ -60,10 +60,6 @@ impl Subscription {
                     "the operator runs `souverain tenant confirm {tenant} {new}`; then run `souverain sync`. With the old key, `souverain subscribe --identity FILE` is enough"
                 ),
             ),
-            Mismatch::Refused(Refusal::Malformed) => (
-                format!("{old}: the server runs an earlier version"),
-                "ask the operator for a new ticket, and run `souverain subscribe TICKET_FILE`".to_owned(),
-            ),
             Mismatch::Refused(refusal @ Refusal::Recipients) => (
                 format!("{old}: {refusal}"),
                 "correct recipients.txt, and run `souverain sync`: it can have up to 16 keys without plugins, and a tenant's keys are all post-quantum, or none is".to_owned(),

@@ -33,8 +33,6 @@ pub enum Request {
         /// Addresses of peers, which end with the peer id.
         peers: Vec<Multiaddr>,
         gateways: Vec<GatewayUrl>,
-        /// An agent of an earlier release refuses this field, and follows no redirect to another server.
-        #[serde(default, skip_serializing_if = "Redirects::is_anywhere")]
         redirects: Redirects,
         /// Time for the list of snapshots.
         created: String,

@@ -40,11 +40,6 @@ class ErasedAccounts:
         # Until there is a list, any account can have been erased before this time.
         self._unknown_before: float | None = None
 
-    @property
-    def is_offered(self) -> bool:
-        """Returns false for an older server, which also refuses the newer members of a link to the portal."""
-        return bool(self._key)
-
     def keep_in(self, file: Path) -> None:
         """Keeps a copy for a start of the application while the server is down."""
         self._file = file

@@ -77,8 +77,7 @@ class Views:
         try:
             self.sessions.erased.refresh()
         except Error as error:
-            # An older server has no such list.
-            if not is_harmless and error.status != 404:
+            if not is_harmless:
                 raise
             log(error)
         return self.sessions.end_if_erased(visit.user_id)
@@ -216,11 +215,13 @@ class Views:
     def open_portal(self, visit: Visit, pages: Pages) -> ResponseReturnValue:
         if visit.tenant_id is None or not self.settings.may_open_portal():
             return pages.message("copies.refused", 403)
-        body: NewPortalLink = {"tenant_id": visit.tenant_id, "language": pages.language}
-        if self.sessions.erased.is_offered:
-            body["who"] = self.person(visit)["who"]
-            body["company"] = self.settings.company or request.host[:100]
-            body["return_url"] = url_for(".index", _external=True)
+        body: NewPortalLink = {
+            "tenant_id": visit.tenant_id,
+            "language": pages.language,
+            "who": self.person(visit)["who"],
+            "company": self.settings.company or request.host[:100],
+            "return_url": url_for(".index", _external=True),
+        }
         return redirect(self.client.create_portal_link(body)["url"], 303)
 
     def is_running(self, record: dict[str, Any] | None) -> bool:

@@ -4,7 +4,6 @@ mod constants;
 pub(super) mod grant;
 mod inventory;
 pub(super) mod languages;
-mod marks;
 pub(crate) mod objects;
 mod rights;
 pub(crate) mod tables;
@@ -85,7 +84,9 @@ impl Catalog {
             }
         }
         objects::sort(&mut catalog.objects);
-        catalog.after += &marks::script(&catalog.objects);
+        for object in &catalog.objects {
+            catalog.after += &format!("{};\n{}", object.context.sql(), object.statement());
+        }
         Ok(catalog)
     }
 

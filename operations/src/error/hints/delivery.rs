@@ -130,7 +130,7 @@ fn advice_on(refusal: Refusal) -> Advice {
             "recipients.txt can have up to 16 keys of age or SSH, without plugins; a tenant's keys are all post-quantum, or none is: `souverain init --post-quantum` makes a new home with such a key"
         }
         Refusal::TooMany => "the operator can end some with `souverain tenant revoke`",
-        Refusal::Malformed => "the server may run an earlier version",
+        Refusal::Malformed => "ask the operator to upgrade the server",
         Refusal::Gone | Refusal::Damaged => "ask the operator for a new delivery",
         Refusal::Busy | Refusal::Failed => "try again later; if it stays so, tell the operator",
     })
