@@ -6,14 +6,14 @@ from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-LOG, ALL = "the log (`tlog`, `*/src/log/`)", "all"
-GOALS = {"`protocol`": 90, "`store`": 90, "`snapshot`": 90, LOG: 90, ALL: 85}
+LOG, ALL = "the log (`agent/log`, `*/src/log/`)", "all"
+GOALS = {"`protocol`": 90, "`store/blocks`": 90, "`store/snapshot`": 90, LOG: 90, ALL: 85}
 UNIT_TESTS = re.compile(r"^#\[cfg\(test\)\]\n(pub\(crate\) )?mod tests \{", re.MULTILINE)
 
 
 def parts_of(path):
-    crate, _, module, *_ = path.relative_to(ROOT).parts
-    return [f"`{crate}`", ALL] + [LOG] * (crate == "tlog" or module == "log")
+    crate, _, inside = path.relative_to(ROOT).as_posix().partition("/src/")
+    return [f"`{crate}`", ALL] + [LOG] * (crate == "agent/log" or inside.startswith("log/"))
 
 
 def last_line(path):

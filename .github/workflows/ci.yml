@@ -53,7 +53,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with: { persist-credentials: false }
-      - run: tools/run cargo-deny --locked check
+      - run: tests/tools/run cargo-deny --locked check --config tests/tools/deny.toml
 
   tests:
     if: github.event_name != 'schedule'
@@ -137,15 +137,15 @@ jobs:
           git config --global --add safe.directory '*'
           apt-get update
           apt-get install -y --no-install-recommends buildah mmdebstrap podman runc systemd-container
-      - run: packaging/build
+      - run: cli/packaging/build
       - name: Compare the tag with the version, and extract its notes
         run: |
           test "$(target/dist/souverain --version)" = "souverain ${GITHUB_REF_NAME#v}"
           awk -v version="${GITHUB_REF_NAME#v}" '/^## / { within = $2 == version; next } within' CHANGELOG.md |
             sed "s#](docs/#]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/#g" > target/notes.md
           test -s target/notes.md
-      - run: packaging/test target/packages
-      - run: packaging/reproduce
+      - run: cli/packaging/test target/packages
+      - run: cli/packaging/reproduce
       - id: digest
         run: cd target && echo "digest=$(LC_ALL=C && sha256sum notes.md packages/* | sha256sum)" >> "$GITHUB_OUTPUT"
       - uses: actions/upload-artifact@v7

@@ -1,4 +1,4 @@
-//! Builds the reader and the portal with `web/build`, and copies them to where the crate includes them. A page that is not built is empty.
+//! Builds the reader and the portal with `agent/web/build`, and copies them to where the crate includes them. A page that is not built is empty.
 
 use std::{env, fs, io, path::Path, process::Command};
 
@@ -15,7 +15,7 @@ fn main() -> io::Result<()> {
     }
     for entry in fs::read_dir(web)? {
         let name = entry?.file_name();
-        // After a failure, a later `web/build` brings the pages in.
+        // After a failure, a later `agent/web/build` brings the pages in.
         if name != "node_modules" && name != "tests" && (name != "dist" || built.is_err()) {
             println!("cargo::rerun-if-changed={}", web.join(name).display());
         }

@@ -1,4 +1,4 @@
-// The imports that web/build resolves.
+// The imports that agent/web/build resolves.
 
 declare module '*?worker' {
   const script: string;

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the types and the operations of the client from docs/openapi.json.
 
-usage: python/generate.py
+usage: cli/python/generate.py
 """
 
 import json
@@ -15,7 +15,7 @@ Schema = dict[str, Any]
 
 FOLDER = Path(__file__).resolve().parent
 WIDTH = 140
-NOTICE = "# python/generate.py writes this file from docs/openapi.json. Do not edit it.\n"
+NOTICE = "# cli/python/generate.py writes this file from docs/openapi.json. Do not edit it.\n"
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None"}
 OPERATIONS = '''"""The operations of the API."""
 
@@ -198,5 +198,5 @@ def docstring(text: str, indent: str) -> str:
 
 
 if __name__ == "__main__":
-    for file, module in modules(json.loads((FOLDER.parent / "docs/openapi.json").read_text(encoding="utf-8"))).items():
+    for file, module in modules(json.loads((FOLDER.parents[1] / "docs/openapi.json").read_text(encoding="utf-8"))).items():
         (FOLDER / "souverain" / file).write_text(module, encoding="utf-8")

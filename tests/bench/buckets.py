@@ -2,7 +2,7 @@
 """Measures a bucket as a source and a target of files: time, peak memory, and the objects that each command fetches.
 
     micromamba create -y -p target/tools/bench -c conda-forge seaweedfs=4.18
-    PATH=$PWD/target/tools/bench/bin:$PATH python3 bench/buckets.py PROGRAM [--objects N] [--large-mib N]
+    PATH=$PWD/target/tools/bench/bin:$PATH python3 tests/bench/buckets.py PROGRAM [--objects N] [--large-mib N]
 
 Prints a Markdown table. Fails if the second export fetches an object.
 """

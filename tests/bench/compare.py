@@ -2,7 +2,7 @@
 """Side by side, in one run and in turn: souverain, tar|zstd|age, restic, rustic.
 
     cargo build --profile dist --locked -p souverain -p souverain-bench
-    python3 bench/compare.py [--size-mib 1024] [--rounds 3] [--work DIR] [--skip rustic] [--large-mib 16384]
+    python3 tests/bench/compare.py [--size-mib 1024] [--rounds 3] [--work DIR] [--skip rustic] [--large-mib 16384]
 
 Prints Markdown tables: medians of wall seconds over the rounds, peak memory, and ratios. Everything is
 warm in the page cache before it is timed; every tool makes its output durable (the pipe by `sync`). The
@@ -20,7 +20,7 @@ import time
 
 from environment import clear_server_variables
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 BIN = os.path.join(ROOT, "target", "dist")
 TABLES = 8
 

@@ -3,7 +3,7 @@
 
     apt-get install postgresql pgloader sqlite3
     cargo build --profile dist --locked -p souverain
-    python3 bench/convert.py target/dist/souverain [--rows 3000000] [--rounds 3] [--tools FOLDER]
+    python3 tests/bench/convert.py target/dist/souverain [--rows 3000000] [--rounds 3] [--tools FOLDER]
 
 The first run installs sling and DuckDB from PyPI below target/tools. DuckDB checks the signature of its extension for SQLite.
 Processor time does not include the server, which has default settings and listens only on a Unix socket.
@@ -35,7 +35,7 @@ DUCKDB = """import sys, duckdb
 duckdb.connect(config={"autoinstall_known_extensions": False}).execute(sys.argv[1])"""
 TO_POSTGRES, TO_SQLITE, TO_PARQUET = "SQLite to PostgreSQL", "PostgreSQL to SQLite", "PostgreSQL to Parquet"
 GOALS = {(TO_POSTGRES, "pgloader"): 1.5, (TO_POSTGRES, "sling"): 1.5, (TO_SQLITE, "DuckDB"): 1.0, (TO_PARQUET, "DuckDB"): 1.0}
-TOOLS = Path(__file__).parent.parent / "target/tools/bench-convert"
+TOOLS = Path(__file__).resolve().parents[2] / "target/tools/bench-convert"
 SLING = "sling_linux_amd64/bin/sling-linux-amd64"
 Command = list[str | Path]
 

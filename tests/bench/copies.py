@@ -4,11 +4,11 @@
     micromamba create -y -p target/tools/bench -c conda-forge seaweedfs=4.18 restic
     cargo install rustic-rs --locked
     cargo build --profile dist --locked -p souverain
-    PATH=$PWD/target/tools/bench/bin:$PATH python3 bench/copies.py [nightly|full|peer|check]… [--binary PATH] [--skip restic,rustic]
+    PATH=$PWD/target/tools/bench/bin:$PATH python3 tests/bench/copies.py [nightly|full|peer|check]… [--binary PATH] [--skip restic,rustic]
 
 Scenarios (default: all of them):
 
-- nightly: the files of bench/nights.py. Each night, each tool backs up to a local repository, and then copies the new
+- nightly: the files of tests/bench/nights.py. Each night, each tool backs up to a local repository, and then copies the new
   snapshot to S3. Only the copy is measured. A relay adds a round trip of 50 ms, and counts bytes and requests.
 - full: the first copy of a snapshot to S3, against one PUT of the same size by curl; with and without the relay.
 - peer: `copy` to a peer against `pull`, on loopback.

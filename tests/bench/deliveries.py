@@ -3,7 +3,7 @@
 
     apt-get install postgresql age
     cargo build --profile dist --locked -p souverain
-    python3 bench/deliveries.py target/dist/souverain [--rows 3000000] [--tenants 100] [--engine sqlite]
+    python3 tests/bench/deliveries.py target/dist/souverain [--rows 3000000] [--tenants 100] [--engine sqlite]
 
 The rows are in five tables, of which one has no tenant column. The tenants have unequal sizes, and their rows are mixed. The
 second database has the same number of rows, and ten times as many tenants.

@@ -3,7 +3,7 @@
 
     apt-get install postgresql
     cargo build --profile dist --locked -p souverain
-    python3 bench/document.py target/dist/souverain [--rows 3000000] [--rounds 3]
+    python3 tests/bench/document.py target/dist/souverain [--rows 3000000] [--rounds 3]
 
 `psql` copies the table to a file and syncs it, and loads that file into a new table in one transaction. The table has no index,
 which would take both sides the same time. The rate is that of COPY's time to ours. Processor time excludes the server.

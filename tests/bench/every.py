@@ -3,13 +3,13 @@
 
     apt-get install postgresql faketime maven default-jdk-headless
     cargo build --profile dist --locked -p souverain -p souverain-bench --bin souverain --bin fill_log
-    python3 bench/every.py target/dist/souverain rounds [--tenants 10000 --tables 5]
-    python3 bench/every.py target/dist/souverain delay [--debezium]
-    python3 bench/every.py target/dist/souverain pgbench
-    python3 bench/every.py target/dist/souverain year
+    python3 tests/bench/every.py target/dist/souverain rounds [--tenants 10000 --tables 5]
+    python3 tests/bench/every.py target/dist/souverain delay [--debezium]
+    python3 tests/bench/every.py target/dist/souverain pgbench
+    python3 tests/bench/every.py target/dist/souverain year
 
 `SCENARIO --help` has the method and the sizes. Memory is the sum of the resident sets of a process and its descendants, sampled four
-times a second. `bench/load.py --only follow` compares a live copy with a whole import.
+times a second. `tests/bench/load.py --only follow` compares a live copy with a whole import.
 """
 
 import argparse

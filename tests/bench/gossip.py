@@ -3,7 +3,7 @@
 
     apt-get install iproute2 sqlite3
     cargo build --profile dist --locked -p souverain
-    python3 bench/gossip.py target/dist/souverain [--nodes 30]
+    python3 tests/bench/gossip.py target/dist/souverain [--nodes 30]
 
 Each node is an agent in a network namespace of its own, and a bridge in a further one connects them. Each half of the nodes has one
 history, and is a tree in which a node names only its parent. The operator is gone. The clock starts when a leaf of one tree names one of the other.

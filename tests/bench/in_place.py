@@ -2,7 +2,7 @@
 """Measures restores straight from a bucket, at a round trip of 50 ms, against restic.
 
     micromamba create -y -p target/tools/bench -c conda-forge seaweedfs=4.18 restic
-    PATH=$PWD/target/tools/bench/bin:$PATH python3 bench/in_place.py PROGRAM
+    PATH=$PWD/target/tools/bench/bin:$PATH python3 tests/bench/in_place.py PROGRAM
 
 The data comes from `dataset`, which must be beside the program unless `--data` names a folder. Each restore begins without a
 home and a cache. Prints a Markdown table with the medians.

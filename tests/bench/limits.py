@@ -2,7 +2,7 @@
 """Runs commands on rows just below and just above their limits, in a limited address space, and prints their peak memory.
 
     cargo build --profile dist --locked -p souverain
-    python3 bench/limits.py target/dist/souverain [--shapes csv-text,json-array] [--commands export,dump-csv] [--limit-kib 2000000]
+    python3 tests/bench/limits.py target/dist/souverain [--shapes csv-text,json-array] [--commands export,dump-csv] [--limit-kib 2000000]
 
 A command may succeed or refuse. The script fails if one aborts, or if an export above a limit succeeds.
 """

@@ -3,7 +3,7 @@
 
     apt-get install postgresql pgloader
     cargo build --profile dist --locked -p souverain
-    python3 bench/load.py target/dist/souverain [--rows 3000000] [--changes 1000] [--rounds 1] [--only load|follow] [--engine sqlite]
+    python3 tests/bench/load.py target/dist/souverain [--rows 3000000] [--changes 1000] [--rounds 1] [--only load|follow] [--engine sqlite]
 
 The load goes from SQLite into PostgreSQL's tables, which have primary, unique and foreign keys, and two more indexes. The time of
 souverain includes its export. The live copy is in PostgreSQL too, and the changed rows are spread over the whole table. Its time

@@ -2,7 +2,7 @@
 """Measures what the state of a server costs, and the time from an empty machine until a node has a delivery from the recovered server.
 
     cargo build --profile dist --locked -p souverain
-    python3 bench/lost_server.py target/dist/souverain [--tenants 1000] [--nights 2]
+    python3 tests/bench/lost_server.py target/dist/souverain [--tenants 1000] [--nights 2]
 
 The holder is a directory on the same disk.
 """

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures `souverain mount` against `restic mount`, both on local storage.
 
-    python3 bench/mount.py target/dist/souverain [--restic PATH] [--rounds 3] [--mib 1024] [--files 10000]
+    python3 tests/bench/mount.py target/dist/souverain [--restic PATH] [--rounds 3] [--mib 1024] [--files 10000]
 
 Each measurement has a new mount, so that the kernel has cached only encrypted data. Half of the large file can be compressed.
 Prints a Markdown table with the medians. A ratio of 2 means that Souverain is twice as fast.

@@ -3,7 +3,7 @@
 
     apt-get install mariadb-server mydumper pgloader postgresql zstd
     cargo build --profile dist --locked -p souverain
-    python3 bench/mysql.py target/dist/souverain [--rows 3000000] [--rounds 3] [--parts export import convert nights] [--mariadb]
+    python3 tests/bench/mysql.py target/dist/souverain [--rows 3000000] [--rounds 3] [--parts export import convert nights] [--mariadb]
 
 The table has a primary key and one index, which sling does not copy. Memory is that of the largest process, and neither it nor
 processor time includes the servers. MySQL has 1 GiB each of buffer pool and redo log, no binary log and no TLS. Conversions read it

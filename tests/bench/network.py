@@ -2,9 +2,9 @@
 """Pulls side by side, in one run and in turn: souverain, Kubo, Helia, iroh-blobs, a plain TCP stream.
 
     cargo build --profile dist --locked -p souverain -p souverain-tests -p souverain-bench
-    cargo build --release --locked --manifest-path bench/iroh/Cargo.toml --target-dir target/iroh
+    cargo build --release --locked --manifest-path tests/bench/iroh/Cargo.toml --target-dir target/iroh
     cargo test --profile dist --locked -p souverain-tests --test end_to_end -- kubo helia   # builds Kubo, installs Helia
-    python3 bench/network.py [--links loopback,delay,rated,loss,first,publish,crowd,idle] [--size-mib 1024] [--transports TCP,QUIC]
+    python3 tests/bench/network.py [--links loopback,delay,rated,loss,first,publish,crowd,idle] [--size-mib 1024] [--transports TCP,QUIC]
                              [--rounds 3] [--skip NAME,…] [--work DIR]
 
 Prints Markdown tables: medians of wall seconds over the rounds, and ratios. `delay` is 100 ms of round
@@ -30,7 +30,7 @@ import time
 
 from environment import clear_server_variables
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 BIN = os.path.join(ROOT, "target", "dist")
 KUBO = os.path.join(ROOT, "target", "tools", "go-programs", "kubo", "ipfs")
 HELIA = os.path.join(ROOT, "target", "tools", "helia")

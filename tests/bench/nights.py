@@ -4,7 +4,7 @@
     apt-get install restic borgbackup postgresql faketime age zstd
     cargo install rustic-rs --locked
     cargo build --profile dist --locked -p souverain
-    python3 bench/nights.py [files|table|year]… [--nights N] [--binary PATH] [--skip borg,restic,rustic]
+    python3 tests/bench/nights.py [files|table|year]… [--nights N] [--binary PATH] [--skip borg,restic,rustic]
 
 Scenarios (default: all of them):
 
@@ -41,7 +41,7 @@ import time
 from compare import du, peak_mib
 from environment import clear_server_variables
 
-ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 KEEP = ("--keep-daily", "7", "--keep-weekly", "4", "--keep-monthly", "12")
 MB = 1e6
 

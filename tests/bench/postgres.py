@@ -3,7 +3,7 @@
 
     apt-get install postgresql
     cargo build --profile dist --locked -p souverain
-    python3 bench/postgres.py target/dist/souverain [--rows 3000000] [--rounds 3] [--databases shop single] [--alone]
+    python3 tests/bench/postgres.py target/dist/souverain [--rows 3000000] [--rounds 3] [--databases shop single] [--alone]
 
 `shop` has five tables with primary keys, four foreign keys and four more indexes. `single` has one table with a primary key and one
 more index, of which each COPY reads half. Memory is that of the largest process, and neither it nor processor time includes the server.

@@ -4,7 +4,7 @@
     cargo build --profile dist --locked -p souverain -p souverain-bench
     go install github.com/greenmaskio/greenmask/cmd/greenmask@v0.2.22
     pip install presidio-analyzer && pip install --no-deps presidio-evaluator==0.3.2 fairness==0.1.8
-    python3 bench/privacy.py [mask] [detect] [adult] [memory]
+    python3 tests/bench/privacy.py [mask] [detect] [adult] [memory]
 
 The programs take turns in each round. Prints medians.
 """

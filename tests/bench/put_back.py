@@ -3,7 +3,7 @@
 
     apt-get install postgresql
     cargo build --profile dist --locked -p souverain
-    python3 bench/put_back.py target/dist/souverain [--rows 3000000] [--engine sqlite]
+    python3 tests/bench/put_back.py target/dist/souverain [--rows 3000000] [--engine sqlite]
 
 The database is that of deliveries.py. The mistake changes each order of the tenant, and deletes a tenth of its items and events.
 """

@@ -1,7 +1,7 @@
 // Measures the reader in Chromium, from file://: questions to a large table, the first rows of a large snapshot, and saving everything.
 //
-//     cargo build --profile dist --locked -p souverain && web/build && npm ci --prefix tests/console
-//     unshare -rn node bench/reader.js target/dist/souverain [MIB [ROWS]]
+//     cargo build --profile dist --locked -p souverain && agent/web/build && npm ci --prefix tests/console
+//     unshare -rn node tests/bench/reader.js target/dist/souverain [MIB [ROWS]]
 //
 // The questions go to a table of ROWS invoices (1,000,000). Each answer and its time are compared with those of sqlite3, without an index.
 // The saved snapshot has about MIB MiB (1024; at least 256): a fifth is one table, the rest is files of 1 MiB.
@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-const READER = process.env.READER ? pathToFileURL(process.env.READER) : new URL('../web/dist/reader.html', import.meta.url);
+const READER = process.env.READER ? pathToFileURL(process.env.READER) : new URL('../../agent/web/dist/reader.html', import.meta.url);
 const ROWS_PER_MIB = 1800;
 const TIMEOUT_MS = 1_800_000;
 const MIB = 1 << 20;
@@ -34,7 +34,7 @@ const FILTERS = [
 const SORTS = ['total ASC', 'number ASC', 'number DESC', 'note ASC'];
 
 const [program, mebibytes = '1024', invoices = '1000000'] = process.argv.slice(2);
-const { chromium } = createRequire(new URL('../tests/console/', import.meta.url))('playwright-core');
+const { chromium } = createRequire(new URL('../console/', import.meta.url))('playwright-core');
 const folder = mkdtempSync(join(tmpdir(), 'reader-'));
 
 /** @param {string} script */

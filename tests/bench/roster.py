@@ -3,7 +3,7 @@
 
     apt-get install sqlite3
     cargo build --profile dist --locked -p souverain
-    python3 bench/roster.py target/dist/souverain [--tenants 10000] [--other OLDER_PROGRAM] [--root]
+    python3 tests/bench/roster.py target/dist/souverain [--tenants 10000] [--other OLDER_PROGRAM] [--root]
 
 Each tenant has a key, 100 rows and one delivery, but no node. Times are medians. The rounds of the two builds take turns.
 """

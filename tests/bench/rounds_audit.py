@@ -3,7 +3,7 @@
 
     apt-get install time
     cargo build --profile dist --locked -p souverain
-    python3 bench/rounds_audit.py target/dist/souverain [--tenants 1000] [--rounds 365]
+    python3 tests/bench/rounds_audit.py target/dist/souverain [--tenants 1000] [--rounds 365]
 
 The bundle is generated from docs/audit-bundle.md. Each night has a cosignature, and for each tenant a delivery and the receipt of the night before.
 One tenant misses the second night, which the audit must find.

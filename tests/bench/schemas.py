@@ -3,7 +3,7 @@
 
     apt-get install postgresql
     cargo build --profile dist --locked -p souverain
-    python3 bench/schemas.py target/dist/souverain [--tables 1000] [--rows 20]
+    python3 tests/bench/schemas.py target/dist/souverain [--tables 1000] [--rows 20]
 
 The schema has accounts, their users, and modules of seven tables. These have foreign keys, a reference without a constraint,
 a polymorphic pair, personal data, secrets and JSON. Each command runs in a new home.

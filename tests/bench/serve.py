@@ -3,7 +3,7 @@
 
     apt-get install wrk
     cargo build --profile dist --locked -p souverain
-    python3 bench/serve.py [idle] [reads] [lists] [floods] [kills]
+    python3 tests/bench/serve.py [idle] [reads] [lists] [floods] [kills]
 
 All traffic stays on 127.0.0.1. The clients run on the same cores as the server.
 """

@@ -3,7 +3,7 @@
 
     apt-get install postgresql curl
     cargo build --profile dist --locked -p souverain
-    python3 bench/servers.py target/dist/souverain [--tenants 1000] [--many 10000] [--parts disk three fifth cold takeover many]
+    python3 tests/bench/servers.py target/dist/souverain [--tenants 1000] [--many 10000] [--parts disk three fifth cold takeover many]
 
 PostgreSQL has the source and the state, and runs on this machine, as SeaweedFS does. Each tenant has a key, but no node. A round is a
 job of the API, before which a row of each tenant changes. Processor time and memory are those of the servers with their children.

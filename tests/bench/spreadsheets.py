@@ -2,7 +2,7 @@
 """Measures the export of CSV files in two dialects, and the memory that a workbook of a million rows needs.
 
     cargo build --profile dist --locked -p souverain
-    python3 bench/spreadsheets.py target/dist/souverain [--other PROGRAM] [--rounds 5]
+    python3 tests/bench/spreadsheets.py target/dist/souverain [--other PROGRAM] [--rounds 5]
 
 `--other` is another release, which exports the plain file in the same rounds.
 """

@@ -3,7 +3,7 @@
 
     apt-get install sqlite3
     cargo build --profile dist --locked -p souverain
-    python3 bench/subscribers.py target/dist/souverain [--tenants 1000] [--connected 100]
+    python3 tests/bench/subscribers.py target/dist/souverain [--tenants 1000] [--connected 100]
 
 Each connected tenant runs an agent on this machine. The other tenants have a key, and no node.
 """

@@ -3,7 +3,7 @@
 
     apt-get install postgresql
     cargo build --profile dist --locked -p souverain
-    python3 bench/tables.py target/dist/souverain [--engines sqlite,postgres] [--rows 20] [--all]
+    python3 tests/bench/tables.py target/dist/souverain [--engines sqlite,postgres] [--rows 20] [--all]
 
 Each table has a primary key, a foreign key and an index. Memory is that of the largest process, which can be `pg_dump`.
 Processor time includes `pg_dump`, but not the server. The server has default settings, and listens only on a Unix socket.

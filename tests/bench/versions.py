@@ -2,7 +2,7 @@
 """Compares two builds of Souverain on a file tree and on a PostgreSQL table, of about 1 GB each.
 
     cargo build --profile dist --locked -p souverain -p souverain-bench
-    python3 bench/versions.py OLD_BINARY [--binary PATH] [--rounds 5]
+    python3 tests/bench/versions.py OLD_BINARY [--binary PATH] [--rounds 5]
 
 The builds take turns in each round. Prints a Markdown table with medians. Also compares the export of the unchanged table
 with plain `COPY`.

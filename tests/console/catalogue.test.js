@@ -5,7 +5,7 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
-const folder = join(process.env.PROJECT, 'web/console');
+const folder = join(process.env.PROJECT, 'agent/web/console');
 const source = (name) => readFileSync(join(folder, name), 'utf8');
 const load = async (name) => (await import(`data:text/javascript,${encodeURIComponent(source(`catalogue/${name}`))}`)).default;
 const entries = (await Promise.all(readdirSync(join(folder, 'catalogue')).map(load))).flatMap(Object.entries);

@@ -11,7 +11,7 @@ import { CHANGED_CELLS_MAX, capture, changedCells } from './screenshots.js';
 export const DESKTOP = { name: 'in English on a desktop', language: 'en', viewport: { width: 1440, height: 960 } };
 export const PHONE = { name: 'in French on a phone', language: 'fr', viewport: { width: 360, height: 740 } };
 
-const catalogue = projectPath('web/console/catalogue');
+const catalogue = projectPath('agent/web/console/catalogue');
 const load = async (name) => (await import(`data:text/javascript,${encodeURIComponent(readFileSync(`${catalogue}/${name}`, 'utf8'))}`)).default;
 const FRENCH = Object.assign({}, ...await Promise.all(readdirSync(catalogue).map(load)));
 

@@ -14,7 +14,7 @@ import { projectPath } from './browser.js';
 import { pdf, textPage } from './documents.js';
 import { eventually, startFirefox, startWebKit } from './webdriver.js';
 
-const { makeTwoWeeks, TENANT_KEY } = await import(pathToFileURL(projectPath('web/tests/two-weeks.js')));
+const { makeTwoWeeks, TENANT_KEY } = await import(pathToFileURL(projectPath('agent/web/tests/two-weeks.js')));
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'browsers-')));
 const path = (name) => join(folder, name);
 const env = { PATH: `${folder}:${process.env.PATH}`, HOME: folder, SOUVERAIN_HOME: path('home') };

@@ -120,7 +120,7 @@ for (const [name, device, words] of STORIES) {
 
     await ask('How does my accountant get it all in Excel?', async () => {
       const { file } = await reader.save(words.excel);
-      const sheets = JSON.parse(await shell(`python3 '${projectPath('web/tests/read_workbook.py')}' '${file}'`));
+      const sheets = JSON.parse(await shell(`python3 '${projectPath('agent/web/tests/read_workbook.py')}' '${file}'`));
       assert.deepEqual(['customers', 'invoices', 'reminders'].map((table) => sheets[table].rows.length - 1), [2, 5, 3]);
       assert.ok(sheets.invoices.rows[1].flat().includes(1200.1));
     });

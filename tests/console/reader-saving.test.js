@@ -1,11 +1,11 @@
-// Saves workbooks in a browser. web/tests checks their cells.
+// Saves workbooks in a browser. agent/web/tests checks their cells.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { projectPath } from './browser.js';
 import { KEY, PHONE, Reader, setUp, shell } from './reader-page.js';
 
-const READ_WORKBOOK = projectPath('web/tests/read_workbook.py');
+const READ_WORKBOOK = projectPath('agent/web/tests/read_workbook.py');
 const sheetsOf = async ({ file }) => JSON.parse(await shell(`python3 '${READ_WORKBOOK}' '${file}'`));
 
 setUp(() => shell(`sqlite3 shop.sqlite "CREATE TABLE bills (id INTEGER PRIMARY KEY, item TEXT, net REAL, total AS (2 * net));

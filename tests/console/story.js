@@ -14,7 +14,7 @@ import axe from 'axe-core';
 import { TIMEOUT_MS, launch, projectPath } from './browser.js';
 import { Server } from './server.js';
 
-const { CATALOGUE: PORTAL } = await import(pathToFileURL(projectPath('web/portal/catalogue.js')));
+const { CATALOGUE: PORTAL } = await import(pathToFileURL(projectPath('agent/web/portal/catalogue.js')));
 const SCREENS = [{ width: 1440, height: 960 }, { width: 360, height: 740 }];
 const TENANTS = [
   { language: 'en', screen: SCREENS[0], admin: 'alice@acme.example', member: 'bob@acme.example', own: 'Oak desk', foreign: 'Bookshelf' },
@@ -30,11 +30,11 @@ before(async () => {
   const { POSTGRES_URL, PYTHONPATH } = process.env;
   const database = `atelier_${randomBytes(4).toString('hex')}`;
   Object.assign(server.env, {
-    PYTHONPATH, FLASK_APP: projectPath('python/examples/app.py'), DATABASE_URL: POSTGRES_URL.replace(/\w+$/, database),
+    PYTHONPATH, FLASK_APP: projectPath('cli/python/examples/app.py'), DATABASE_URL: POSTGRES_URL.replace(/\w+$/, database),
   });
   await server.shell(`python3 -c 'import psycopg; psycopg.connect("${POSTGRES_URL}", autocommit=True).execute("CREATE DATABASE ${database}")'`);
   await server.start('--tenants', 'tenants');
-  const readme = readFileSync(projectPath('python/examples/README.md'), 'utf8');
+  const readme = readFileSync(projectPath('cli/python/examples/README.md'), 'utf8');
   const commands = readme.match(/```sh\n(export SOUVERAIN_HOME[^`]*)```/)[1].replace('souverain init\n', '');
   const [SOUVERAIN_TOKEN, SECRET_KEY] = (await server.shell(`{ ${commands} } >&2; echo $SOUVERAIN_TOKEN $SECRET_KEY`)).split(' ');
   const env = { ...server.env, SOUVERAIN_TOKEN, SECRET_KEY, SOUVERAIN_URL: server.url };

@@ -13,7 +13,7 @@ before(async () => {
   page = await newPage(browser);
   await page.route('**/*', (route) => {
     const { pathname } = new URL(route.request().url());
-    return route.fulfill(/^\/(web|tests)/.test(pathname) ? { path: projectPath(pathname) } : { contentType: 'text/html', body: '' });
+    return route.fulfill(/^\/(agent|tests)/.test(pathname) ? { path: projectPath(pathname) } : { contentType: 'text/html', body: '' });
   });
   await load('https://verifier.example/');
 });
@@ -21,7 +21,7 @@ after(() => browser?.close());
 
 async function load(url) {
   await page.goto(url);
-  await page.evaluate(async () => Object.assign(globalThis, await import('/web/common/verifier.js'), {
+  await page.evaluate(async () => Object.assign(globalThis, await import('/agent/web/common/verifier.js'), {
     fromHex: (text) => Uint8Array.from(text.match(/../g), (digits) => parseInt(digits, 16)),
     read: async (name) => new Uint8Array(await (await fetch(`/tests/vectors/log/${name}`)).arrayBuffer()),
   }));
@@ -56,7 +56,7 @@ test('follows the published inclusion proofs', async () => {
 test('verifies the example log with each of its keys', async () => {
   for (const key of KEYS) {
     const [rows, tile] = await page.evaluate(async (trust) => {
-      const { toHex } = await import('/web/common/verifier/bytes.js');
+      const { toHex } = await import('/agent/web/common/verifier/bytes.js');
       const describe = async ({ seq, revoked, bytes }) =>
         [String(seq), revoked ? 'revoked' : 'vouched', await entryCid(bytes), toHex(await leafHash(bytes)), toHex(bytes)];
       return [await Promise.all((await verifyLog(read, trust)).map(describe)), toHex(await read('tile/0/000.p/8'))];
@@ -113,7 +113,7 @@ test('checks a proof against its key and policy', async () => {
 
 test('checks a disclosed detail', async () => {
   const [disclosed, expected, changed] = await page.evaluate(async (hex) => {
-    const { decodeCbor } = await import('/web/common/verifier/bytes.js');
+    const { decodeCbor } = await import('/agent/web/common/verifier/bytes.js');
     const [entry, bytes] = [parseEntry(fromHex(hex)), await read('disclosure.cbor')];
     const changed = await verifyDisclosure(bytes.with(-1, 0), entry).catch((error) => error.code);
     return [await verifyDisclosure(bytes, entry), decodeCbor(await read('details.cbor')).fields.source.value, changed];

@@ -8,11 +8,11 @@ use std::{
 
 use crate::{child, program::CommandOutput};
 
-/// Returns the path of a program that `tools/run` installs.
+/// Returns the path of a program that `tests/tools/run` installs.
 #[must_use]
 pub fn installed(program: &str) -> PathBuf {
     crate::part::needs_more(program);
-    printed_path("../tools/run", &["--path", program])
+    printed_path("tools/run", &["--path", program])
 }
 
 /// Returns the folder with the programs of a module in `tests/go`.
@@ -26,7 +26,7 @@ pub fn go(module: &str) -> PathBuf {
 #[must_use]
 pub fn cross_build(target: &str) -> PathBuf {
     crate::part::needs_more(target);
-    printed_path("../tools/cross", &["build", target])
+    printed_path("tools/cross", &["build", target])
 }
 
 /// Runs a script once for all tests, and returns the path that it prints.

@@ -1,4 +1,4 @@
-"""Installs packages of conda-forge into a folder. `tools/run` calls it.
+"""Installs packages of conda-forge into a folder. `tests/tools/run` calls it.
 
 usage: conda.py FOLDER NAME=VERSION…
 

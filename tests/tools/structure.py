@@ -1,22 +1,24 @@
 """Checks the rules of docs/layout.md that the compiler does not know.
 
-usage: python3 tools/structure.py
+usage: python3 tests/tools/structure.py
 """
 
 import doctest
 import re
 import sys
+import tomllib
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
-# These crates test and measure the program.
-AROUND = {"bench", "fuzz", "tests"}
+# Each folder of code uses only itself and those before it.
+FOLDERS = ["protocol", "store", "agent", "cli"]
+RULES = ("masking", "owners", "persons")
 # Crates that a crate must not depend on.
 BARRED = {
-    "cli": {"connectors", "network", "privacy", "store", "tables"},
-    "privacy": {"connectors", "rusqlite"},
-    "tables": {"connectors", "privacy", "rusqlite", "store", "tempfile"},
+    "cli": {"connectors", "network", "store", "tables", *RULES},
+    **{f"store/{crate}": {"connectors", "rusqlite"} for crate in RULES},
+    "store/tables": {"connectors", "rusqlite", "store", "tempfile", *RULES},
 }
 SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant|unmarked)\(|"(CREATE|ALTER) ')
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
@@ -24,15 +26,15 @@ ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sql
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
 ENGINE_TRAITS = ("Syntax", "Codec", "Writer", "SchemaReader", "SchemaWriter")
 MAY_NAME_ENGINES = (
-    "fleet/src/pool.rs",  # the shared state is always in PostgreSQL
-    *(f"connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
+    "agent/fleet/src/pool.rs",  # the shared state is always in PostgreSQL
+    *(f"store/connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
     # Stored manifests have their names.
     "protocol/src/manifest/",
     # Messages must not show the password in a mistyped address.
-    "snapshot/src/location.rs",
+    "store/snapshot/src/location.rs",
     # The quickstart makes a sample database, and compares it with its copy.
     "cli/src/commands/quickstart/",
-    "operations/src/compare.rs",
+    "agent/operations/src/compare.rs",
 )
 # The crate that knows the operating system, and what only it may name.
 SYSTEM = "system"
@@ -99,7 +101,7 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
 
     >>> [*crossings(("connectors", "mysql"), {("crate", "mysql", "a"), ("crate", "sqlite", "b")}, "")]
     ['imports the engine sqlite: move what they share out of its folder']
-    >>> [*crossings(("privacy", "a"), {("tables", "sql", "Cursor")}, ""), *crossings(("privacy", "a"), set(), '"nextval"')]
+    >>> [*crossings(("owners", "a"), {("tables", "sql", "Cursor")}, ""), *crossings(("owners", "a"), set(), '"nextval"')]
     ['handles SQL: ask tables::schema instead', 'handles SQL: ask tables::schema instead']
     >>> [*crossings(("tables", "a"), {("std", "fs", "File")}, "")]
     ['uses files, sockets or processes: leave that to a connector']
@@ -110,7 +112,7 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
         for engine in sorted(ENGINE_FOLDERS - {folder}):
             if ("crate", engine) in starts:
                 yield f"imports the engine {engine}: move what they share out of its folder"
-    if crate == "privacy" and (("tables", "sql") in starts or SQL_IN_RULES.search(code)):
+    if crate in RULES and (("tables", "sql") in starts or SQL_IN_RULES.search(code)):
         yield "handles SQL: ask tables::schema instead"
     if crate == "tables" and starts & {("std", name) for name in ("env", "fs", "net", "process")}:
         yield "uses files, sockets or processes: leave that to a connector"
@@ -165,14 +167,25 @@ def doubles(code: str) -> list[str]:
     return [name for name in ENGINE_TRAITS if code.count(f"impl {name} for ") != 1]
 
 
+def dependencies(crate: Path) -> set[str]:
+    return set(tomllib.loads((crate / "Cargo.toml").read_text())["dependencies"])
+
+
+def upward_imports(crate: Path) -> Iterator[str]:
+    known = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["dependencies"]
+    allowed = FOLDERS[: FOLDERS.index(crate.parts[0]) + 1]
+    for name in sorted(dependencies(crate) & known.keys()):
+        if isinstance(known[name], dict) and known[name].get("path", "protocol").split("/")[0] not in allowed:
+            yield f"{crate} must not depend on {name}, which is above it"
+
+
 def main() -> int:
-    sources = [source for source in sorted(Path().glob("*/src")) if source.parent.name not in AROUND]
-    found = [fault for source in sources for fault in faults(source)]
+    sources = [source for folder in FOLDERS for pattern in ("src", "*/src") for source in sorted(Path(folder).glob(pattern))]
+    found = [fault for source in sources for fault in (*faults(source), *upward_imports(source.parent))]
     for crate, barred in BARRED.items():
-        dependencies = Path(crate, "Cargo.toml").read_text().split("[dependencies]")[1].split("\n[")[0]
-        found += [f"{crate} must not depend on {name}" for name in sorted(barred & set(re.findall(r"(?m)^\w+", dependencies)))]
+        found += [f"{crate} must not depend on {name}" for name in sorted(barred & dependencies(Path(crate)))]
     for engine in sorted(ENGINE_FOLDERS):
-        code = "".join(code_of(file) for file in Path("connectors/src", engine).rglob("*.rs"))
+        code = "".join(code_of(file) for file in Path("store/connectors/src", engine).rglob("*.rs"))
         found += [f"{engine} must implement {name} exactly once" for name in doubles(code)]
     print(*found, sep="\n")
     return int(bool(found or doctest.testmod().failed))

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::subject::TenantName;
+use persons::TenantName;
 use serde::{Deserialize, Serialize};
 
 use crate::{DeliveryError, Fingerprint, Promise, files};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use holders::copies::CopyError;
-use privacy::PrivacyError;
+use owners::PrivacyError;
 use snapshot::{
     catalog::CatalogError,
     home::HomeError,

@@ -4,7 +4,7 @@ use std::{collections::HashSet, path::Path, sync::atomic::Ordering};
 
 use cid::Cid;
 use network::links;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::{
     block::{Block, CODEC_DAG_PB},
     snapshot::DIRECTORIES_MAX,

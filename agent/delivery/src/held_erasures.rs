@@ -4,7 +4,7 @@
 
 use data_encoding::HEXLOWER;
 use holders::copies::{Address, Caller, CopyError, Folder, Settings, StorageError};
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 
 use crate::{DeliveryError, format};
 

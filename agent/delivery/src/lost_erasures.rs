@@ -9,7 +9,7 @@ use std::{
 };
 
 use cid::Cid;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::home::Home;
 use store::backing;
 use tlog::{hosted, statement::stored::digest};

@@ -12,7 +12,7 @@ use crate::{
     DeliveryError, Fingerprint,
     client::{Client, unexpected},
     follow,
-    format::wire::{Answer, Ask, KeyChange, Refusal, solve},
+    format::wire::{Answer, Ask, KeyChange, solve},
     subscription::{Mismatch, Subscription, digest},
 };
 

@@ -1,7 +1,7 @@
 //! The last entries of both logs, and the erasures, beside each encrypted mirror. A restored server cannot decrypt the mirror, but must
 //! not contradict it.
 
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::{
     keys::ClassIdentity,
     seal::{LEVEL_DEFAULT, Opener, Sealer},

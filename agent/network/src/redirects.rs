@@ -37,11 +37,6 @@ pub(crate) enum Reach {
 }
 
 impl Redirects {
-    #[must_use]
-    pub fn is_anywhere(&self) -> bool {
-        *self == Self::Anywhere
-    }
-
     /// Returns the reach of the request for `to`, or the reason not to make it. `server` has answered the request for `from`.
     pub(crate) fn check(
         &self,

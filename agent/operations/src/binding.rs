@@ -7,7 +7,7 @@ use delivery::{
     homes::is_same_id,
     roster::{Roster, StopKind, Tenant},
 };
-use privacy::tenant::{Census, Likeness, RowMark, RowState};
+use owners::tenant::{Census, Likeness, RowMark, RowState};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;

@@ -8,7 +8,7 @@ use std::{
 
 use cid::Cid;
 use connectors::{AllEngines, may_have_erasures};
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::{
     block::{BLOCK_SIZE_MAX, raw_cid, sha256},
     car,

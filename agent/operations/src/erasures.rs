@@ -5,7 +5,7 @@ use std::{fs::File, io::Read, path::Path};
 use cid::Cid;
 use connectors::{AllEngines, PLANNER, is_tree, may_have_erasures};
 use delivery::{lost_erasures::is_incomplete, subscription::lacking_erasures};
-use privacy::subject::{ErasureList, Restored, lost_erasures};
+use persons::{ErasureList, Restored, lost_erasures};
 use protocol::manifest::{Engine, Stream};
 use snapshot::{
     blocks::Blocks,

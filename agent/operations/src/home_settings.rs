@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use privacy::map::Map;
+use owners::map::Map;
 use snapshot::{federation::Federation, places::Places};
 
 use crate::{Error, plan};

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::blocks::CarFile;
 use system::files::FileExt;
 use zip::{CompressionMethod, ZipArchive, result::ZipError};

@@ -1,4 +1,4 @@
-//! Gives `privacy` the files of the connectors.
+//! Gives the rules for rows and persons the files of the connectors.
 
 use std::{ffi::OsStr, io, path::Path};
 
@@ -11,7 +11,7 @@ use connectors::{
     },
     plain,
 };
-use privacy::files::{BucketFiles, DiskFiles, EntryVisitor, Paths, StoredFiles, Workbook};
+use owners::files::{BucketFiles, DiskFiles, EntryVisitor, Paths, StoredFiles, Workbook};
 use protocol::paths::PathKind;
 use snapshot::source::{Source, SourceError};
 use system::names;

@@ -1,6 +1,6 @@
 //! Lists the pseudonym domains of masked copies, and destroys their keys.
 
-use privacy::domain;
+use masking::domain;
 use protocol::log::entry::Action;
 use snapshot::name::Name;
 

@@ -10,7 +10,7 @@ use audit::{
     output::register::{HTML_START, MARKDOWN_START},
     register::{JSON_START, Offer, Register, Table},
 };
-use privacy::tenant::FilePattern;
+use owners::tenant::FilePattern;
 use protocol::log::entry::{Action, Outcome};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;

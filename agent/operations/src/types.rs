@@ -7,7 +7,7 @@ pub use jiff::{
     civil::{Date, Time},
 };
 pub use network::{fetch::GatewayUrl, node::Multiaddr};
-pub use privacy::{map::DeclaredReference, subset::Filter, tenant::FilePattern};
+pub use owners::{map::DeclaredReference, subset::Filter, tenant::FilePattern};
 pub use protocol::{
     dialect::Dialect,
     manifest::{Engine, Manifest},

@@ -25,7 +25,7 @@ fn built(name: &str, page: &'static str) -> Result<&'static str, ServeError> {
     match page {
         "" => Err(Refusal::NotFound.with(
             format!("this program was built without the {name}"),
-            "install a package; or install Node 20 or later, and build the program again: in a clone, run `web/build` first",
+            "install a package; or install Node 20 or later, and build the program again: in a clone, run `agent/web/build` first",
         )),
         page => Ok(page),
     }
@@ -39,6 +39,10 @@ mod tests {
     fn missing_page_says_how_to_get_it() {
         let failure = built("reader", "").expect_err("is refused").failure();
         assert_eq!(failure.error, "this program was built without the reader");
-        assert!(failure.hint.is_some_and(|hint| hint.contains("web/build")));
+        assert!(
+            failure
+                .hint
+                .is_some_and(|hint| hint.contains("agent/web/build"))
+        );
     }
 }

@@ -1,4 +1,4 @@
-// The types of web/changes. `Overview`, `ShownRow` and `FileChange` survive `postMessage`.
+// The types of agent/web/changes. `Overview`, `ShownRow` and `FileChange` survive `postMessage`.
 
 import type { Catalog, Cell, ColumnInfo, Kind, LogicalTable, Part } from '../query/types.js';
 import type { Label } from '../snapshot/legend-types.js';

@@ -9,7 +9,7 @@ import {
 } from './verifier/formats.js';
 
 export { VerifyError, parseEntry, parseProof, verifySignature };
-// Parts for the verifier of bundles in `web/log`.
+// Parts for the verifier of bundles in `agent/web/log`.
 export { KeyHistory, checkWitnesses, isSignedBy, treeRoot };
 
 const KEYS_MAX = 4096;

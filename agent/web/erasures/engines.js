@@ -1,4 +1,4 @@
-// All that the search must know about each engine. It follows `Syntax` and `Features` in tables/src/rows.
+// All that the search must know about each engine. It follows `Syntax` and `Features` in store/tables/src/rows.
 
 import { COPY, mysqlCodec, sqliteCodec } from './codec.js';
 import { ensureSupported } from './errors.js';

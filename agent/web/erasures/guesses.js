@@ -1,4 +1,4 @@
-// Finds references without a constraint by their names, as privacy/src/model/guess.rs does. They only decide on the tenants of rows.
+// Finds references without a constraint by their names, as store/owners/src/model/guess.rs does. They only decide on the tenants of rows.
 
 import { entry } from './collections.js';
 import { hasPersons } from './map.js';

@@ -1,4 +1,4 @@
-// Values that the columns of MySQL accept, and those that they consider equal. It follows connectors/src/mysql/syntax/types.rs.
+// Values that the columns of MySQL accept, and those that they consider equal. It follows store/connectors/src/mysql/syntax/types.rs.
 
 import { typeName } from '../snapshot/mysql.js';
 import { Cursor, asciiLower } from './sql.js';

@@ -1,4 +1,4 @@
-// Decides by its name and type whether a required column can have personal data. The words are those of privacy/src/detect/vocabulary.rs.
+// Decides by its name and type whether a required column can have personal data. The words are those of store/owners/src/detect/vocabulary.rs.
 
 import { joined, wordSet, words } from './names.js';
 

@@ -6,7 +6,7 @@ import { singular, words } from '../erasures/names.js';
 /** @param {string[]} patterns */
 const anyOf = (...patterns) => new RegExp(`^(?:${patterns.join('|')})$`);
 
-/** The tables of frameworks, as in privacy/conventions. */
+/** The tables of frameworks, as in store/owners/conventions. */
 const INTERNAL = anyOf(
   'django_(migrations|content_type|session|celery_.*|q_.*|tasks_database_.*)', 'auth_permission', 'south_migrationhistory',
   'user_sessions_session', 'usersessions_usersession', 'captcha_captchastore', 'wagtailcore_locale', 'wagtailadmin_editingsession',

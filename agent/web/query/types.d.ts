@@ -1,4 +1,4 @@
-// The types of web/query. All but `Catalog`, `LogicalTable` and `Part` survive `postMessage`.
+// The types of agent/web/query. All but `Catalog`, `LogicalTable` and `Part` survive `postMessage`.
 
 import type { Label } from '../snapshot/legend-types.js';
 import type { Changes, Damage, Options, Snapshot, Table } from '../snapshot/types.js';

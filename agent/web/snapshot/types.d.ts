@@ -1,4 +1,4 @@
-// The types of web/snapshot and web/save. All values that are not functions survive `postMessage`.
+// The types of agent/web/snapshot and agent/web/save. All values that are not functions survive `postMessage`.
 
 import type { Cells } from './cells.js';
 import type { StreamReader } from './stream.js';

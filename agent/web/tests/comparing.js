@@ -1,4 +1,4 @@
-// Compares snapshots with web/changes and with the program.
+// Compares snapshots with agent/web/changes and with the program.
 
 import { compare } from '../changes/compare.js';
 import { changedRows } from '../changes/rows.js';

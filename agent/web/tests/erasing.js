@@ -1,4 +1,4 @@
-// Erases persons with the program, and compares its restores with the result of web/erasures.
+// Erases persons with the program, and compares its restores with the result of agent/web/erasures.
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';

@@ -160,7 +160,7 @@ test('tells databases with the same name apart', async () => {
 });
 
 test('knows every word by which the program chooses columns', async () => {
-  const sources = ['detect/vocabulary.rs', 'subject/evidence.rs'].map((file) => readFileSync(projectPath('privacy/src', file), 'utf8'));
+  const sources = ['detect/vocabulary.rs', 'person_columns/evidence.rs'].map((file) => readFileSync(projectPath('store/owners/src', file), 'utf8'));
   const quoted = sources.join('').replace(/\/\/.*/g, '').match(/"[^"]*"/g).join(' ');
   const names = [...new Set([...quoted.match(/[a-z][a-z0-9]+/g), 'Nom du produit', 'Type de téléphone', 'Straße 2', 'billingAddress', 'email_status', 'pin_id'])];
   const table = (name, type, value) => `CREATE TABLE ${name} (key INTEGER PRIMARY KEY, who TEXT, ${names.map((word) => `"${word}" ${type} NOT NULL`)});

@@ -68,7 +68,7 @@ test('only JSON of translations is shown in one language', () => {
 });
 
 test('all tables that the program knows as those of a framework are hidden', () => {
-  const folder = projectPath('privacy/conventions');
+  const folder = projectPath('store/owners/conventions');
   const files = readdirSync(folder).filter((file) => file.endsWith('.toml'));
   const rules = files.flatMap((file) => parse(readFileSync(`${folder}/${file}`, 'utf8')).table ?? []);
   for (const rule of rules.filter(({ kind }) => kind === 'framework')) {

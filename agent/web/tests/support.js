@@ -12,7 +12,7 @@ import { loadZstd } from '../snapshot/zstd.js';
 
 await loadZstd();
 
-export const projectPath = (...parts) => join(process.env.PROJECT ?? fileURLToPath(new URL('../..', import.meta.url)), ...parts);
+export const projectPath = (...parts) => join(process.env.PROJECT ?? fileURLToPath(new URL('../../..', import.meta.url)), ...parts);
 export const vector = (path) => new Uint8Array(readFileSync(projectPath('tests/vectors', path)));
 
 /** A folder with a home. It is deleted when the process ends. */

@@ -7,7 +7,7 @@ import { bytesOf, projectPath } from './support.js';
 
 const ADDED_COLUMN = / \((name|rounded|converted|to the second|not in the export.*)\)$/s;
 
-const readFile = (scratch, name) => JSON.parse(scratch.run('python3', [projectPath('web/tests/read_workbook.py'), name]));
+const readFile = (scratch, name) => JSON.parse(scratch.run('python3', [projectPath('agent/web/tests/read_workbook.py'), name]));
 
 export async function readWorkbook(scratch, download) {
   scratch.write('saved.xlsx', await bytesOf((await download).chunks));

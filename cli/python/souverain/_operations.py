@@ -1,4 +1,4 @@
-# python/generate.py writes this file from docs/openapi.json. Do not edit it.
+# cli/python/generate.py writes this file from docs/openapi.json. Do not edit it.
 """The operations of the API."""
 
 from collections.abc import Iterator

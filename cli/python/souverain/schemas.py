@@ -1,4 +1,4 @@
-# python/generate.py writes this file from docs/openapi.json. Do not edit it.
+# cli/python/generate.py writes this file from docs/openapi.json. Do not edit it.
 """The schemas of the API, as types of dictionaries. docs/openapi.json describes their members."""
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict

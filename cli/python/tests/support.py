@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 from sqlalchemy import NullPool, create_engine, make_url
 
-PROJECT = Path(__file__).resolve().parents[2]
+PROJECT = Path(__file__).resolve().parents[3]
 TIMEOUT_S = 300
 
 

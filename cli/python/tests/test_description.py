@@ -18,13 +18,13 @@ PACKAGE = Path(souverain.__file__).parent
 def test_client_has_a_method_for_each_operation():
     operations = {operation["operationId"] for verbs in DESCRIPTION["paths"].values() for operation in verbs.values()}
     methods = {name for name in dir(Client) if not name.startswith("_")}
-    assert methods == operations | {"wait_for_job", "download_export"}, "run python/generate.py"
+    assert methods == operations | {"wait_for_job", "download_export"}, "run cli/python/generate.py"
 
 
 def test_generated_files_are_current():
-    for name, text in runpy.run_path(str(PROJECT / "python/generate.py"))["modules"](DESCRIPTION).items():
+    for name, text in runpy.run_path(str(PROJECT / "cli/python/generate.py"))["modules"](DESCRIPTION).items():
         is_current = (PACKAGE / name).read_text(encoding="utf-8") == text
-        assert is_current, f"{name} is outdated: run python/generate.py"
+        assert is_current, f"{name} is outdated: run cli/python/generate.py"
 
 
 def test_each_schema_has_a_type_with_its_members():
@@ -37,7 +37,7 @@ def test_each_schema_has_a_type_with_its_members():
 
 
 def test_package_has_the_version_of_the_program():
-    package, program = (tomllib.loads((PROJECT / name).read_text(encoding="utf-8")) for name in ("python/pyproject.toml", "Cargo.toml"))
+    package, program = (tomllib.loads((PROJECT / name).read_text(encoding="utf-8")) for name in ("cli/python/pyproject.toml", "Cargo.toml"))
     assert package["project"]["version"] == program["workspace"]["package"]["version"]
 
 

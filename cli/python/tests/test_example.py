@@ -63,7 +63,7 @@ with engine.connect() as database:
     print(*sorted(database.scalars(select(User.name))), len(database.scalars(select(Order.id)).all()))
 """
 
-EXAMPLES = PROJECT / "python/examples"
+EXAMPLES = PROJECT / "cli/python/examples"
 VARIABLES = {
     "PYTHONPATH": f"{os.environ['PYTHONPATH']}:{EXAMPLES}",
     "PYTHONDONTWRITEBYTECODE": "1",

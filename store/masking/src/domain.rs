@@ -6,7 +6,7 @@ use snapshot::name::Name;
 use store::{Store, StoreError};
 use zeroize::Zeroizing;
 
-use crate::{PrivacyError, sort::random_key};
+use owners::{PrivacyError, sort::random_key};
 
 /// Start of the names of the secrets in the store.
 const PREFIX: &str = "pseudonyms-";

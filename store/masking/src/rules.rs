@@ -5,11 +5,13 @@ use std::{collections::BTreeMap, path::Path, sync::Arc};
 use serde::Deserialize;
 
 use crate::{
-    PrivacyError, Problem,
     anonymity::Goal,
+    transform::{Rule, Secret, Transformer},
+};
+use owners::{
+    PrivacyError, Problem,
     map::{DeclaredReference, Map, Places},
     toml_file::{from_toml, read_file},
-    transform::{Rule, Secret, Transformer},
 };
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -70,19 +70,19 @@ pub enum PrivacyError {
 pub struct Problem {
     pub what: String,
     pub hint: String,
-    pub(crate) origin: Box<Origin>,
+    pub origin: Box<Origin>,
 }
 
 /// Parts of a schema that a problem is about, as far as they are known. A draft corrects its rules by them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Origin {
+pub struct Origin {
     /// Position of a table.
-    pub(crate) table: Option<usize>,
+    pub table: Option<usize>,
     /// Positions of the columns whose rules can be the cause.
-    pub(crate) columns: Vec<usize>,
-    pub(crate) constraint: Option<String>,
+    pub columns: Vec<usize>,
+    pub constraint: Option<String>,
     /// Name of an enumerated type.
-    pub(crate) enumeration: Option<String>,
+    pub enumeration: Option<String>,
     #[serde(skip)]
     reason: Option<Reason>,
 }
@@ -107,11 +107,11 @@ impl Problem {
         self.origin.reason
     }
 
-    pub(crate) fn because(self, reason: Reason) -> Self {
+    pub fn because(self, reason: Reason) -> Self {
         self.about(|origin| origin.reason = Some(reason))
     }
 
-    pub(crate) fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {
+    pub fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self {
             what: what.into(),
             hint: hint.into(),
@@ -119,13 +119,13 @@ impl Problem {
         }
     }
 
-    pub(crate) fn about(mut self, describe: impl FnOnce(&mut Origin)) -> Self {
+    pub fn about(mut self, describe: impl FnOnce(&mut Origin)) -> Self {
         describe(&mut self.origin);
         self
     }
 
     /// Puts the name of a column, a table or a file before the message.
-    pub(crate) fn at(self, place: impl fmt::Display) -> Self {
+    pub fn at(self, place: impl fmt::Display) -> Self {
         Self {
             what: format!("{place}: {}", self.what),
             ..self
@@ -133,25 +133,21 @@ impl Problem {
     }
 
     /// Puts the name of a column before the message, and records the column.
-    pub(crate) fn in_column(self, table: &Table, column: usize) -> Self {
+    pub fn in_column(self, table: &Table, column: usize) -> Self {
         self.at(table.label(column)).about(|origin| {
             (origin.table, origin.columns) = (Some(table.index), vec![column]);
         })
     }
 
     /// Describes a name that does not exist, and proposes the most similar one.
-    pub(crate) fn unknown<'a>(
-        kind: &str,
-        name: &str,
-        known: impl Iterator<Item = &'a str>,
-    ) -> Self {
+    pub fn unknown<'a>(kind: &str, name: &str, known: impl Iterator<Item = &'a str>) -> Self {
         UnknownName::among(kind, name, known).into()
     }
 }
 
 impl PrivacyError {
     /// Fails if there are any problems.
-    pub(crate) fn check(mut problems: Vec<Problem>) -> Result<(), Self> {
+    pub fn check(mut problems: Vec<Problem>) -> Result<(), Self> {
         // Each partition of a table has the same problems.
         let mut seen = std::collections::HashSet::new();
         problems.retain(|problem| seen.insert(problem.what.clone()));
@@ -215,7 +211,7 @@ fn list(items: &[impl fmt::Display]) -> String {
 }
 
 /// Replaces control characters, which names and keys can contain.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
 }
 

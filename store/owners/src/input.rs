@@ -17,13 +17,13 @@ use crate::{PrivacyError, Problem};
 /// Number of bytes by which the progress can lag.
 const UNCOUNTED_MAX: u64 = 16 << 10;
 
-pub(crate) struct Input<'a> {
-    pub(crate) database: Box<dyn Database + 'a>,
-    pub(crate) progress: Progress,
+pub struct Input<'a> {
+    pub database: Box<dyn Database + 'a>,
+    pub progress: Progress,
 }
 
 impl<'a> Input<'a> {
-    pub(crate) fn new(database: Box<dyn Database + 'a>, progress: &Progress) -> Self {
+    pub fn new(database: Box<dyn Database + 'a>, progress: &Progress) -> Self {
         Self {
             database,
             progress: progress.clone(),
@@ -31,7 +31,7 @@ impl<'a> Input<'a> {
     }
 
     /// Passes each line of a table to `visit`, with its position from 0. Returns the number of lines.
-    pub(crate) fn lines(
+    pub fn lines(
         &mut self,
         scan: Scan<'_>,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), PrivacyError>,
@@ -58,7 +58,7 @@ impl<'a> Input<'a> {
     }
 
     /// Passes each row of a table to `visit`. Columns other than `columns` may be NULL. Returns the number of rows.
-    pub(crate) fn rows(
+    pub fn rows(
         &mut self,
         table: &Table,
         columns: &[usize],
@@ -75,7 +75,7 @@ impl<'a> Input<'a> {
     }
 
     /// Passes each part of the statements that create the large objects to `visit`, with the id of its object.
-    pub(crate) fn large_objects(
+    pub fn large_objects(
         &mut self,
         with_comments: bool,
         mut visit: impl FnMut(u32, &[u8]) -> Result<(), PrivacyError>,
@@ -108,7 +108,7 @@ fn continue_if(condition: bool) -> ControlFlow<()> {
 }
 
 #[inline]
-pub(crate) fn stop_if_asked(progress: &Progress) -> Result<(), PrivacyError> {
+pub fn stop_if_asked(progress: &Progress) -> Result<(), PrivacyError> {
     match progress.stop.load(Ordering::Relaxed) {
         true => Err(Stopped.into()),
         false => Ok(()),
@@ -117,20 +117,20 @@ pub(crate) fn stop_if_asked(progress: &Progress) -> Result<(), PrivacyError> {
 
 /// Row whose values are decoded on demand.
 #[derive(Clone, Copy)]
-pub(crate) struct Row<'a> {
-    pub(crate) table: &'a Table,
+pub struct Row<'a> {
+    pub table: &'a Table,
     /// Position in the table, from 0.
-    pub(crate) number: u64,
-    pub(crate) line: &'a [u8],
+    pub number: u64,
+    pub line: &'a [u8],
     /// The line with plain dates and numbers, if a rule needs it. Otherwise the same as `line`.
-    pub(crate) plain_line: &'a [u8],
+    pub plain_line: &'a [u8],
     fields: &'a [Range<usize>],
     verbatim: Option<&'a str>,
 }
 
 impl<'a> Row<'a> {
     #[inline]
-    pub(crate) fn split(
+    pub fn split(
         table: &'a Table,
         number: u64,
         line: &'a [u8],
@@ -149,16 +149,16 @@ impl<'a> Row<'a> {
     }
 
     /// Returns the position of a field in the line.
-    pub(crate) fn span(&self, column: usize) -> Range<usize> {
+    pub fn span(&self, column: usize) -> Range<usize> {
         self.fields[column].clone()
     }
 
-    pub(crate) fn field(&self, column: usize) -> &'a [u8] {
+    pub fn field(&self, column: usize) -> &'a [u8] {
         &self.line[self.span(column)]
     }
 
     #[inline]
-    pub(crate) fn value(&self, column: usize) -> Result<Option<Value<'a>>, PrivacyError> {
+    pub fn value(&self, column: usize) -> Result<Option<Value<'a>>, PrivacyError> {
         if let Some(line) = self.verbatim {
             return Ok(Some(&line[self.fields[column].clone()])
                 .filter(|text| *text != "\\N")
@@ -170,7 +170,7 @@ impl<'a> Row<'a> {
             .map_err(|error| self.malformed(error))
     }
 
-    pub(crate) fn error(&self, problem: Problem) -> PrivacyError {
+    pub fn error(&self, problem: Problem) -> PrivacyError {
         PrivacyError::Row {
             table: self.table.own_name().to_owned(),
             row: self.number + 1,
@@ -178,7 +178,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    pub(crate) fn error_in(&self, column: usize, problem: Problem) -> PrivacyError {
+    pub fn error_in(&self, column: usize, problem: Problem) -> PrivacyError {
         let problem = problem.at(format_args!("column {}", self.table.columns[column].name));
         self.error(problem.about(|origin| origin.columns = vec![column]))
     }

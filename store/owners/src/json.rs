@@ -84,7 +84,7 @@ impl<'a> Json<'a> {
         out.push(close);
     }
 
-    pub(crate) fn children(&self) -> impl Iterator<Item = (Step<'_>, &Self)> {
+    pub fn children(&self) -> impl Iterator<Item = (Step<'_>, &Self)> {
         let (members, elements) = match self {
             Self::Object(members) => (&members[..], &[][..]),
             Self::Array(elements) => (&[][..], &elements[..]),
@@ -102,7 +102,7 @@ impl<'a> Json<'a> {
     }
 
     /// Passes each scalar other than `null` to `visit`, with its place.
-    pub(crate) fn scalars<'s>(
+    pub fn scalars<'s>(
         &'s self,
         place: &mut Vec<Step<'s>>,
         visit: &mut impl FnMut(&[Step<'s>], &'s Value<'a>),
@@ -120,14 +120,14 @@ impl<'a> Json<'a> {
 
 /// Step from an object or an array to a value in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step<'a> {
+pub enum Step<'a> {
     Member(&'a str),
     Element(usize),
 }
 
 impl Step<'_> {
     /// Returns true for a name that no programmer would choose, such as an e-mail address. Messages and drafts omit it.
-    pub(crate) fn may_hold_data(&self) -> bool {
+    pub fn may_hold_data(&self) -> bool {
         let is_letter = |c: char| c.is_alphabetic() && c < 'ƀ';
         let is_plain = |name: &str| {
             name.len() <= 40
@@ -155,7 +155,7 @@ enum Selector {
 }
 
 impl JsonPath {
-    pub(crate) fn matches(&self, place: &[Step<'_>]) -> bool {
+    pub fn matches(&self, place: &[Step<'_>]) -> bool {
         let fits = |(selector, step): (&Selector, &Step<'_>)| match (selector, step) {
             (Selector::Member(wanted), Step::Member(name)) => wanted == name,
             (Selector::Element(wanted), Step::Element(index)) => wanted == index,
@@ -181,7 +181,7 @@ impl JsonPath {
 
     /// Passes the keys at the path to `visit`: each single value, and each element of an array there. With `is_array`, the text is
     /// an array of PostgreSQL. Returns `None` if it is malformed.
-    pub(crate) fn keys(
+    pub fn keys(
         &self,
         text: &str,
         is_array: bool,
@@ -204,7 +204,7 @@ impl JsonPath {
     }
 
     /// Returns the number of names and indexes in the path.
-    pub(crate) fn precision(&self) -> usize {
+    pub fn precision(&self) -> usize {
         self.0
             .iter()
             .filter(|selector| matches!(selector, Selector::Member(_) | Selector::Element(_)))
@@ -212,7 +212,7 @@ impl JsonPath {
     }
 
     /// Returns a place that the path matches.
-    pub(crate) fn example(&self) -> Vec<Step<'_>> {
+    pub fn example(&self) -> Vec<Step<'_>> {
         let steps = self.0.iter().filter_map(|selector| match selector {
             Selector::Member(name) => Some(Step::Member(name)),
             Selector::Element(index) => Some(Step::Element(*index)),
@@ -223,7 +223,7 @@ impl JsonPath {
     }
 
     /// Returns the path to a place and to the same place in the other elements of its arrays.
-    pub(crate) fn of(place: &[Step<'_>]) -> Self {
+    pub fn of(place: &[Step<'_>]) -> Self {
         let selector = |step: &Step<'_>| match step {
             Step::Member(name) => Selector::Member((*name).to_owned()),
             Step::Element(_) => Selector::Any,

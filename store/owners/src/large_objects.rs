@@ -6,12 +6,12 @@ use tables::schema::Column;
 
 use crate::{PrivacyError, input::Row};
 
-pub(crate) fn holds_large_object(column: &Column) -> bool {
+pub fn holds_large_object(column: &Column) -> bool {
     column.domain.can_name_large_objects()
 }
 
 /// Adds the ids of the large objects that a value names.
-pub(crate) fn add_large_objects(
+pub fn add_large_objects(
     row: Row<'_>,
     column: usize,
     ids: &mut BTreeSet<u32>,

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 /// First names and last names in English, French, German, Italian, Portuguese and Dutch.
-pub(crate) static NAMES: LazyLock<[[Vec<&str>; 2]; 6]> = LazyLock::new(|| {
+pub static NAMES: LazyLock<[[Vec<&str>; 2]; 6]> = LazyLock::new(|| {
     [
         include_str!("../words/en.txt"),
         include_str!("../words/fr.txt"),
@@ -19,6 +19,6 @@ pub(crate) static NAMES: LazyLock<[[Vec<&str>; 2]; 6]> = LazyLock::new(|| {
 });
 
 /// Returns the first names and the last names of each language.
-pub(crate) fn name_lists() -> impl Iterator<Item = [&'static [&'static str]; 2]> {
+pub fn name_lists() -> impl Iterator<Item = [&'static [&'static str]; 2]> {
     NAMES.iter().map(|[first, last]| [&first[..], &last[..]])
 }

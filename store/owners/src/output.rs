@@ -10,7 +10,7 @@ use tables::{
 use crate::{PrivacyError, Problem};
 
 /// Writer for the first source of a snapshot.
-pub(crate) struct Output<'a> {
+pub struct Output<'a> {
     writer: &'a SnapshotWriter<'a>,
     syntax: RowSyntax,
     name: String,
@@ -18,7 +18,7 @@ pub(crate) struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
-    pub(crate) fn new(writer: &'a SnapshotWriter<'a>, database: &Description) -> Self {
+    pub fn new(writer: &'a SnapshotWriter<'a>, database: &Description) -> Self {
         Self {
             writer,
             syntax: database.syntax,
@@ -28,7 +28,7 @@ impl<'a> Output<'a> {
     }
 
     /// Writes the SQL before or after the rows.
-    pub(crate) fn script(&mut self, kind: StreamKind, sql: &str) -> Result<(), PrivacyError> {
+    pub fn script(&mut self, kind: StreamKind, sql: &str) -> Result<(), PrivacyError> {
         let Some(name) = self.syntax.script_name(kind, &self.name) else {
             return Ok(());
         };
@@ -38,7 +38,7 @@ impl<'a> Output<'a> {
     }
 
     /// Writes a table with the rows that `write` provides. PostgreSQL inserts them through the table `into`.
-    pub(crate) fn table(
+    pub fn table(
         &mut self,
         table: &TableDescription,
         into: &str,
@@ -65,7 +65,7 @@ impl<'a> Output<'a> {
         Ok(stream.finish(&tail)?)
     }
 
-    pub(crate) fn large_objects(&mut self) -> StreamWriter<'a> {
+    pub fn large_objects(&mut self) -> StreamWriter<'a> {
         self.writer
             .stream(self.decl(StreamKind::After, LARGE_OBJECTS.to_owned()))
     }

@@ -5,16 +5,16 @@ use serde_json::Value as Json;
 use tables::rows::Array;
 
 /// Start of the text that an erasure writes into a column that refuses NULL.
-pub(crate) const ERASED: &str = "erased";
+pub const ERASED: &str = "erased";
 
 /// Returns true for such a text. The erasure has deleted the file that the column named.
-pub(crate) fn is_erased(value: &str) -> bool {
+pub fn is_erased(value: &str) -> bool {
     value.split('-').next() == Some(ERASED)
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Field {
-    pub(crate) column: String,
+pub struct Field {
+    pub column: String,
     /// Name of the members of JSON objects that have the paths.
     key: Option<String>,
     /// Text with which the values that name files begin.
@@ -22,12 +22,12 @@ pub(crate) struct Field {
     is_url: bool,
     /// The number 7 stands for `000/000/007`.
     is_partitioned: bool,
-    pub(crate) is_optional: bool,
+    pub is_optional: bool,
 }
 
 impl Field {
     /// Reads the text between the braces. Returns the name of the table too.
-    pub(crate) fn parse(text: &str) -> Result<(&str, Self), String> {
+    pub fn parse(text: &str) -> Result<(&str, Self), String> {
         let mut words = text.split('|');
         let name = words.next().unwrap_or_default();
         let (table, column) = name
@@ -59,7 +59,7 @@ impl Field {
     }
 
     /// Returns the paths in a value. None of them is empty.
-    pub(crate) fn paths(&self, value: &str) -> Vec<String> {
+    pub fn paths(&self, value: &str) -> Vec<String> {
         let path = |text: String| {
             let rest = self.without_prefix(&text)?;
             if self.is_url {
@@ -77,12 +77,12 @@ impl Field {
     }
 
     /// Returns the value with a folder before each relative path. All other bytes stay.
-    pub(crate) fn moved(&self, value: &str, folder: &str) -> String {
+    pub fn moved(&self, value: &str, folder: &str) -> String {
         self.with_paths(value, |path| format!("{folder}/{path}"))
     }
 
     /// Returns true if one of the [`texts`] of a value is a path of this field.
-    pub(crate) fn describes(&self, key: Option<&str>, text: &str) -> bool {
+    pub fn describes(&self, key: Option<&str>, text: &str) -> bool {
         (self.key.is_none() || self.key.as_deref() == key)
             && self.without_prefix(text).is_some_and(|rest| !is_url(rest))
     }
@@ -138,7 +138,7 @@ impl Field {
 }
 
 /// Returns the strings in JSON with the names of their members, the elements of an array, or else the value itself.
-pub(crate) fn texts(value: &str) -> Vec<(Option<String>, String)> {
+pub fn texts(value: &str) -> Vec<(Option<String>, String)> {
     let mut found = Vec::new();
     if let Some(json) = json(value) {
         add_strings(json, None, &mut found);
@@ -161,7 +161,7 @@ pub(crate) fn decode_url(text: &str) -> String {
 }
 
 /// Returns the folders of Paperclip's `:id_partition`.
-pub(crate) fn partitioned(id: &str) -> String {
+pub fn partitioned(id: &str) -> String {
     let characters = Vec::from_iter(format!("{id:0>9}").chars());
     Vec::from_iter(characters.chunks(3).take(3).map(String::from_iter)).join("/")
 }

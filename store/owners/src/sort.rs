@@ -13,14 +13,14 @@ const MEMORY: usize = if cfg!(test) { 1 << 10 } else { 8 << 20 };
 const RECORDS_PER_WRITE: usize = 4096;
 
 /// Returns a key that is never stored, so that hashes in temporary files are useless after the process has ended.
-pub(crate) fn random_key() -> Result<Zeroizing<[u8; 32]>, PrivacyError> {
+pub fn random_key() -> Result<Zeroizing<[u8; 32]>, PrivacyError> {
     let mut key = Zeroizing::new([0; 32]);
     getrandom::fill(&mut *key).map_err(|_| PrivacyError::Random)?;
     Ok(key)
 }
 
 /// Returns the first 128 bits of a keyed hash.
-pub(crate) fn keyed_hash(key: &[u8; 32], bytes: &[u8]) -> [u64; 2] {
+pub fn keyed_hash(key: &[u8; 32], bytes: &[u8]) -> [u64; 2] {
     let hash = blake3::keyed_hash(key, bytes);
     let (words, _) = hash.as_bytes().as_chunks();
     [words[0], words[1]].map(u64::from_le_bytes)
@@ -28,13 +28,13 @@ pub(crate) fn keyed_hash(key: &[u8; 32], bytes: &[u8]) -> [u64; 2] {
 
 /// Temporary file without a name, which the first write creates.
 #[derive(Debug, Default)]
-pub(crate) struct RecordFile<const N: usize> {
+pub struct RecordFile<const N: usize> {
     file: Option<File>,
-    pub(crate) len: u64,
+    pub len: u64,
 }
 
 impl<const N: usize> RecordFile<N> {
-    pub(crate) fn append(&mut self, records: &[[u64; N]]) -> io::Result<()> {
+    pub fn append(&mut self, records: &[[u64; N]]) -> io::Result<()> {
         for part in records.chunks(RECORDS_PER_WRITE) {
             let file = match &mut self.file {
                 Some(file) => file,
@@ -52,13 +52,13 @@ impl<const N: usize> RecordFile<N> {
     }
 
     /// Returns all records, a few thousand at a time.
-    pub(crate) fn parts(&self) -> impl Iterator<Item = io::Result<Vec<[u64; N]>>> {
+    pub fn parts(&self) -> impl Iterator<Item = io::Result<Vec<[u64; N]>>> {
         (0..self.len)
             .step_by(RECORDS_PER_WRITE)
             .map(|start| self.read(start..self.len.min(start + RECORDS_PER_WRITE as u64)))
     }
 
-    pub(crate) fn read(&self, records: Range<u64>) -> io::Result<Vec<[u64; N]>> {
+    pub fn read(&self, records: Range<u64>) -> io::Result<Vec<[u64; N]>> {
         let mut words = vec![[[0; 8]; N]; (records.end - records.start) as usize];
         if let Some(file) = &self.file {
             file.read_exact_at(
@@ -75,7 +75,7 @@ impl<const N: usize> RecordFile<N> {
 
 /// Collects records, and returns them in ascending order.
 #[derive(Debug, Default)]
-pub(crate) struct Sorter<const N: usize> {
+pub struct Sorter<const N: usize> {
     file: RecordFile<N>,
     recent: Vec<[u64; N]>,
 }
@@ -83,7 +83,7 @@ pub(crate) struct Sorter<const N: usize> {
 impl<const N: usize> Sorter<N> {
     const RUN_LEN: usize = MEMORY / (8 * N);
 
-    pub(crate) fn push(&mut self, record: [u64; N]) -> io::Result<()> {
+    pub fn push(&mut self, record: [u64; N]) -> io::Result<()> {
         if self.recent.len() == Self::RUN_LEN {
             self.spill()?;
         }
@@ -99,7 +99,7 @@ impl<const N: usize> Sorter<N> {
     }
 
     /// Passes all records to `visit`, with their duplicates.
-    pub(crate) fn drain<E: From<io::Error>>(
+    pub fn drain<E: From<io::Error>>(
         mut self,
         mut visit: impl FnMut([u64; N]) -> Result<(), E>,
     ) -> Result<(), E> {

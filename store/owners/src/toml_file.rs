@@ -13,7 +13,7 @@ const FILE_SIZE_MAX: u64 = 32 << 20;
 /// Memory in bytes for each value of such a file while it is parsed.
 const VALUE_SIZE: u64 = 400;
 
-pub(crate) fn read_file(path: &Path) -> Result<String, Problem> {
+pub fn read_file(path: &Path) -> Result<String, Problem> {
     let read = File::open(path).and_then(|file| protocol::text::read(file, FILE_SIZE_MAX as usize));
     let text = read.map_err(|cause| {
         let hint = match cause.kind() {
@@ -43,7 +43,7 @@ fn check_memory(path: &Path, text: &str) -> Result<(), Problem> {
     })
 }
 
-pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
+pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     toml_edit::de::from_str(text).map_err(|error| {
         let span = error.span().unwrap_or_default();
         let line = text
@@ -68,13 +68,13 @@ pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     untagged,
     expecting = "expected a value of the right type, or a list of such values"
 )]
-pub(crate) enum OneOrMany<T> {
+pub enum OneOrMany<T> {
     One(T),
     Many(Vec<T>),
 }
 
 impl<T> OneOrMany<T> {
-    pub(crate) fn as_slice(&self) -> &[T] {
+    pub fn as_slice(&self) -> &[T] {
         match self {
             Self::One(one) => std::slice::from_ref(one),
             Self::Many(many) => many,
@@ -87,7 +87,7 @@ impl<T> OneOrMany<T> {
     untagged,
     expecting = "expected a text in quotes, a number, true or false"
 )]
-pub(crate) enum Scalar {
+pub enum Scalar {
     Text(String),
     Number(serde_json::Number),
     Boolean(bool),

@@ -9,7 +9,7 @@ use super::{
     person::{self, Digest},
     search::{Matches, Positions, Search, all_columns},
 };
-use crate::{
+use owners::{
     PrivacyError,
     input::{Input, Row},
     map::{Key, Reference},

@@ -16,7 +16,7 @@ use system::{
     locks::{self, Access},
 };
 
-use crate::PrivacyError;
+use owners::PrivacyError;
 
 /// Exclusive right to change the files of the folder. Readers need no lock, because files are replaced atomically.
 pub(super) struct Lock {

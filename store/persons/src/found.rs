@@ -10,7 +10,7 @@ use super::{
     search::Search,
     traces::Traced,
 };
-use crate::{
+use owners::{
     PrivacyError,
     map::Reference,
     subset::{

@@ -13,7 +13,7 @@ use super::{
     search::{Positions, Search, all_columns},
     tenants::Coverage,
 };
-use crate::{
+use owners::{
     PrivacyError, Reason,
     spelling::letters::{composed, fold},
 };

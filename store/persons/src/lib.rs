@@ -23,11 +23,12 @@ mod person;
 mod private_rows;
 mod requests;
 mod search;
+mod tag;
 mod tenants;
+#[cfg(test)]
+mod tests;
 mod traces;
 
-pub use crate::model::secret_texts::without_secrets as text_without_secrets;
-pub use crate::tenant::TenantName;
 pub use access::{ExportedFile, Language, PersonalData, Scope};
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
@@ -35,13 +36,15 @@ pub use erase::{
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
+pub use owners::model::secret_texts::without_secrets as text_without_secrets;
+pub use owners::tenant::TenantName;
 pub use person::Who;
 pub use requests::{
     Register, Request, RequestKind, lost_erasures, open_request, requests, requests_unchecked,
 };
 pub use tenants::TenantScope;
 
-use crate::{PrivacyError, Problem, Reason, person_columns::evidence};
+use owners::{PrivacyError, Problem, Reason, person_columns::evidence};
 
 fn failure(what: impl Into<String>, hint: impl Into<String>) -> PrivacyError {
     PrivacyError::Subject(Problem::new(what, hint))

@@ -12,7 +12,7 @@ use super::{
     search::Search,
     tenants::Tenants,
 };
-use crate::{PrivacyError, subset::RowSet, tenant::TenantName};
+use owners::{PrivacyError, subset::RowSet, tenant::TenantName};
 
 /// Relation of a row to the tenant of a limited request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

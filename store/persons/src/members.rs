@@ -8,7 +8,7 @@ use super::{
     found::{Found, neighbours},
     search::{Search, all_columns},
 };
-use crate::{
+use owners::{
     PrivacyError,
     detect::column_name::has_word,
     input::Row,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tables::schema::Table;
 
 use super::{refusal, search::Search};
-use crate::{
+use owners::{
     PrivacyError, Reason,
     detect::column::Category,
     error::printable,

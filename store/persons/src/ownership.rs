@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::map::TableRule;
-use crate::{
+use owners::{
     PrivacyError,
     map::{Key, Missing, Owner, Reference, ReferenceKind, ResolvedMap},
     subset::Scope,

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tables::schema::Table;
 
 use super::traces::Traces;
-use crate::{PrivacyError, input::Row, spelling::letters::equivalents};
+use owners::{PrivacyError, input::Row, spelling::letters::equivalents};
 
 /// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
 #[derive(Clone, Serialize, Deserialize)]

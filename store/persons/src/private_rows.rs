@@ -5,7 +5,7 @@ use super::{
     map::TableRule,
     search::{Positions, Search},
 };
-use crate::{PrivacyError, subset::RowSet};
+use owners::{PrivacyError, subset::RowSet};
 
 /// Data that a person has in the same way as a tenant has its own. An export for one tenant leaves it out.
 #[derive(Default)]

@@ -21,7 +21,7 @@ use super::{
     person::{self, Digest, KnownRow, Person},
     tenants::{Layout, Tenants},
 };
-use crate::{
+use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
     map::Map,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::{schema::Schema, values::Type};
 
 use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal, search::all_columns};
-use crate::{
+use owners::{
     PrivacyError, Problem, Reason,
     error::printable,
     input::Input,

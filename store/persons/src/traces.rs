@@ -11,7 +11,7 @@ use super::{
     person::{self, Digest},
     search::{Search, all_columns},
 };
-use crate::{
+use owners::{
     PrivacyError,
     input::Row,
     map::{Reference, has_values},

@@ -1,6 +1,6 @@
 //! Models a database for all engines: its schema, its rows and their values, and the traits that read and change them.
 //!
-//! This crate opens no file and no connection. `connectors` implements its traits, and `privacy` uses them.
+//! This crate opens no file and no connection. `connectors` implements its traits, and `owners` uses them.
 
 pub mod convert;
 pub mod csv;

@@ -4,7 +4,7 @@
   <artifactId>debezium-bench</artifactId>
   <version>0</version>
   <packaging>pom</packaging>
-  <description>Pins the libraries of Follow.java. bench/fresh/debezium.py compiles and runs that class.</description>
+  <description>Pins the libraries of Follow.java. tests/bench/fresh/debezium.py compiles and runs that class.</description>
 
   <properties>
     <debezium.version>3.2.0.Final</debezium.version>

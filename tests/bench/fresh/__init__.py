@@ -1,1 +1,1 @@
-"""The scenarios of bench/every.py, and their parts."""
+"""The scenarios of tests/bench/every.py, and their parts."""

@@ -1,4 +1,4 @@
-"""The database of the application: the five tables of bench/deliveries.py, and small ones that share a tenth of the rows."""
+"""The database of the application: the five tables of tests/bench/deliveries.py, and small ones that share a tenth of the rows."""
 
 import argparse
 import contextlib

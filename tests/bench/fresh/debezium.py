@@ -1,4 +1,4 @@
-"""Builds and runs bench/debezium, and reads the events that it has written."""
+"""Builds and runs tests/bench/debezium, and reads the events that it has written."""
 
 import contextlib
 import gzip

@@ -52,7 +52,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rounds", type=int, default=500_000, help="rounds before the measurement")
     parser.add_argument("--days", type=int, default=347, help="days over which they are spread; 1 needs no false clock")
     parser.add_argument("--repeats", type=int, default=10, help="turns of one early and three late syncs; one in 30 thins")
-    parser.add_argument("--fill-log", type=Path, default=Path("target/dist/fill_log"), help="build of bench/src/bin/fill_log.rs")
+    parser.add_argument("--fill-log", type=Path, default=Path("target/dist/fill_log"), help="build of tests/bench/src/bin/fill_log.rs")
 
 
 def measure(args: argparse.Namespace, work: Path) -> None:

@@ -1,6 +1,6 @@
 //! Fuzz targets for the decoders of Souverain: decode, encode again, compare.
 //!
-//! `tests/inputs.rs` passes the seeds and some random inputs through each target. `fuzz/run TARGET`
+//! `tests/inputs.rs` passes the seeds and some random inputs through each target. `tests/fuzz/run TARGET`
 //! searches for new inputs with libFuzzer.
 
 /// Function that panics if an input shows a fault.

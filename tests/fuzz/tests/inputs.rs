@@ -1,5 +1,5 @@
 //! Seeds and random inputs pass through every fuzz target. The random inputs are the same in every
-//! run; `fuzz/run` searches for new ones.
+//! run; `tests/fuzz/run` searches for new ones.
 
 use std::{
     fs,

@@ -21,12 +21,12 @@ pub enum Version {
 impl Version {
     pub(super) fn directory(self) -> PathBuf {
         static NEWEST: LazyLock<PathBuf> = LazyLock::new(|| {
-            let mut install = child::command(concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/run"));
+            let mut install = child::command(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/run"));
             let output = install
                 .args(["pg_config", "--bindir"])
                 .output()
                 .expect("starts");
-            super::assert_success("tools/run pg_config", &output);
+            super::assert_success("tests/tools/run pg_config", &output);
             String::from_utf8_lossy(&output.stdout).trim_end().into()
         });
         match self {

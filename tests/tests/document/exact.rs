@@ -198,7 +198,7 @@ fn sqlite_keeps_every_feature_and_storage_class() {
         )
     };
     let inserts: String = values.split('|').map(insert).collect();
-    let schema = include_str!("../../../connectors/tests/sqlite/torture.sql");
+    let schema = include_str!("../../../store/connectors/tests/sqlite/torture.sql");
     let sandbox = Sandbox::new();
     for encoding in ["UTF-8", "UTF-16be"] {
         let source = format!("{encoding}.db");

@@ -1,4 +1,4 @@
-//! Generated columns in plain files, and the labels of a map. `web/tests/legend.test.js` reads them as a tenant does.
+//! Generated columns in plain files, and the labels of a map. `agent/web/tests/legend.test.js` reads them as a tenant does.
 
 use serde_json::Value;
 use souverain_tests::program::Sandbox;

@@ -19,7 +19,7 @@ use souverain_tests::{
     web::curl,
 };
 
-const PACKAGING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging");
+const PACKAGING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cli/packaging");
 /// This name is only announced, and sent as a header.
 const HOST: &str = "data.example.org";
 const USER: u32 = 10001;

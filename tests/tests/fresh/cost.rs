@@ -166,7 +166,7 @@ fn many_small_changes_leave_few_segments() {
 #[ignore = "needs two cycles of 64 exports, after which the chunks are written again"]
 fn scattered_updates_cost_100_kib_in_the_mean_and_leave_the_index_small() {
     const ROUNDS: u64 = 140;
-    // The rows are those of `bench/every.py`.
+    // The rows are those of `tests/bench/every.py`.
     let row = |n: usize| {
         let entry = n * 7919 % 1_000_003;
         let team = n * 104_729 % 9973;

@@ -1,4 +1,4 @@
-//! Compares the world with the model. Each message begins with the invariant of `CONTRIBUTING.md` that is broken.
+//! Compares the world with the model. Each message begins with the invariant of `docs/contributing.md` that is broken.
 
 use std::{collections::BTreeMap, fs};
 

@@ -165,7 +165,7 @@ fn recovers_a_sqlite_database() {
         "PRAGMA user_version=7;\n{}\nBEGIN;\nCREATE TABLE bulk (id INTEGER PRIMARY KEY, t TEXT, b BLOB, r REAL);\n\
          CREATE INDEX bulk_t ON bulk (t);\n{rows}\
          INSERT INTO bulk VALUES(-1, '', x'', NULL);\nINSERT INTO bulk VALUES(-2, NULL, zeroblob(3000000), 1e308);\nCOMMIT;\n",
-        include_str!("../../../connectors/tests/sqlite/torture.sql")
+        include_str!("../../../store/connectors/tests/sqlite/torture.sql")
     );
     // Do not use the `sqlite3` program, which does not accept all statements unchanged.
     let connection = rusqlite::Connection::open(&database).expect("opens");

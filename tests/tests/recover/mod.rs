@@ -289,7 +289,7 @@ fn every_shell_restores_extents() {
     }
 }
 
-/// Each extent of a file tree needs two processes. `bench/nights.py` checks the speed.
+/// Each extent of a file tree needs two processes. `tests/bench/nights.py` checks the speed.
 #[test]
 fn restores_more_extents_than_one_list_holds() {
     let (fixture, expected) = snapshot_of_extents(part::size(100, 2000), 18_000);

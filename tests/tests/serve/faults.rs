@@ -1,4 +1,4 @@
-//! Kills and floods. `bench/serve.py` has their long forms.
+//! Kills and floods. `tests/bench/serve.py` has their long forms.
 
 use std::io::Read;
 

@@ -1,4 +1,4 @@
-//! The modules of the reader in Node, and the pages that `web/build` makes of them.
+//! The modules of the reader in Node, and the pages that `agent/web/build` makes of them.
 
 use std::{fs, path::Path};
 
@@ -10,7 +10,7 @@ const PROJECT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 #[test]
 fn modules_of_the_reader_pass_their_tests_in_node() {
-    let web = Path::new(PROJECT).join("web");
+    let web = Path::new(PROJECT).join("agent/web");
     let files = fs::read_dir(web.join("tests")).expect("reads").flatten();
     let tests =
         (files.map(|file| file.path())).filter(|path| path.to_string_lossy().ends_with(".test.js"));
@@ -31,7 +31,7 @@ fn modules_of_the_reader_pass_their_tests_in_node() {
 fn server_has_the_pages_that_a_build_in_another_folder_gives() {
     let host = Host::new(&[], "");
     host.shell(&format!(
-        "mkdir other && cp -R '{PROJECT}/web' other && rm other/web/dist/*.html"
+        "mkdir other && cp -R '{PROJECT}/agent/web' other && rm other/web/dist/*.html"
     ));
     succeed(&mut child::command(host.path("other/web/build")));
     for name in ["reader", "portal"] {

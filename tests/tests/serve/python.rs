@@ -18,7 +18,7 @@ fn run_with_package(command: &mut Command) -> String {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let mut copy = child::command("cp");
     succeed(
-        copy.args(["-R", &format!("{PROJECT}/python")])
+        copy.args(["-R", &format!("{PROJECT}/cli/python")])
             .arg(folder.path()),
     );
     let install =
@@ -48,7 +48,7 @@ fn client_and_blueprint_pass_their_tests() {
             .args(["-m", "pytest", "-q", "-p", "no:cacheprovider"])
             .env("MYSQL_URL", Flavor::Mysql.shared().named("mysql").url())
             .env("MARIADB_URL", Flavor::Mariadb.shared().named("mysql").url())
-            .current_dir(format!("{PROJECT}/python/tests")),
+            .current_dir(format!("{PROJECT}/cli/python/tests")),
     );
     assert!(!output.contains("skipped"), "{output}");
 }

@@ -9,5 +9,5 @@ export default defineConfig(
   { files: ['**/*.jsx'], languageOptions: { parserOptions: { ecmaFeatures: { jsx: true } } } },
   { languageOptions: { globals: globals.browser } },
   // The console runs only in a browser. Its tests run in Node, and pass functions to a browser.
-  { ignores: ['web/console/**'], languageOptions: { globals: globals.node } },
+  { ignores: ['agent/web/console/**'], languageOptions: { globals: globals.node } },
 );

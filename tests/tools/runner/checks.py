@@ -8,6 +8,7 @@ from results import Job
 PROGRAM = "target/debug/souverain"
 WORKSPACE = ["--workspace", "--features", "souverain/dev", "--locked"]
 DOC_TESTS = Job("examples in the documentation", ["cargo", "test", *WORKSPACE, "--doc", "--no-fail-fast", "--"])
+DENY = ["tests/tools/run", "cargo-deny", "--locked", "check", "--config", "tests/tools/deny.toml"]
 
 Checks = list[tuple[str, Job]]
 
@@ -15,13 +16,12 @@ Checks = list[tuple[str, Job]]
 def of_files() -> Checks:
     return [
         ("format", Job("formatting", ["cargo", "fmt", "--all", "--check"])),
-        ("lints", Job("workflow", ["tools/run", "actionlint"])),
-        ("lints", Job("structure", ["python3", "-B", "tools/structure.py"])),
-        *(("lints", Job(linter, ["tools/lint", linter])) for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck")),
-        ("lints", Job("runner", ["python3", "-B", "tools/runner/tests/test_runner.py"])),
-        ("dependencies", Job("dependencies", ["tools/run", "cargo-deny", "--locked", "check", "licenses", "bans", "sources"])),
-        ("dependencies", Job("features", ["tools/features"])),
-        ("site", Job("picture of the layout", ["docs/site/pictures", "layout", "--check"])),
+        ("lints", Job("workflow", ["tests/tools/run", "actionlint"])),
+        ("lints", Job("structure", ["python3", "-B", "tests/tools/structure.py"])),
+        *(("lints", Job(linter, ["tests/tools/lint", linter])) for linter in ("ruff", "mypy", "eslint", "tsc", "shellcheck")),
+        ("lints", Job("runner", ["python3", "-B", "tests/tools/runner/tests/test_runner.py"])),
+        ("dependencies", Job("dependencies", [*DENY, "licenses", "bans", "sources"])),
+        ("dependencies", Job("features", ["tests/tools/features"])),
     ]
 
 

@@ -23,10 +23,10 @@ def build_pages(results: Results, may_install: bool) -> None:
     if not has_node():
         if may_install and subprocess.getstatusoutput("python3 -m pip --version")[0] != 0:
             results.prepare(debian("main"))
-        node = Job("Node", ["tools/run", "--path", "node"])
+        node = Job("Node", ["tests/tools/run", "--path", "node"])
         if results.prepare(node):
             os.environ["PATH"] = f"{Path(node.run()[1].strip()).parent}:{os.environ['PATH']}"
-    results.prepare(Job("pages", ["web/build"]))
+    results.prepare(Job("pages", ["agent/web/build"]))
 
 
 def has_node() -> bool:

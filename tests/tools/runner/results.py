@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-DEBIAN = "tools/runner/debian"
+DEBIAN = "tests/tools/runner/debian"
 # A test or a check prints this line if it lacks a privilege. If it cannot go on, it panics with this message.
 NOT_TESTED = re.compile(r"^NOT TESTED: (.*)", re.MULTILINE)
 CANNOT_GO_ON = re.compile(r"panicked at .*\nNOT TESTED: (.*)")

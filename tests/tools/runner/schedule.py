@@ -4,7 +4,7 @@
   more            the other tests, with their real components, and all checks
   long            the tests at their full size
   failed          the tests and checks that failed when they last ran
-  NAME            the tests whose names contain it, such as clock::works_with or privacy/src; with a part, only those in it
+  NAME            the tests whose names contain it, such as clock::works_with or store/owners/src; with a part, only those in it
   tests           the tests of main and more, without the checks
   format, lints, dependencies, docs, site, packages
                   one group of the checks
@@ -32,7 +32,7 @@ from results import Job, Results
 from selection import LONG, Selection, failures, parts_of, save_failures, stale_patterns
 
 OPTIONS = {"--no-install", "--times"}
-ONLY_COMPUTING = ("fuzz/", "protocol/")
+ONLY_COMPUTING = ("tests/fuzz/", "protocol/")
 PROCESSORS = len(os.sched_getaffinity(0))
 # Seconds in which some test of a suite must end. Otherwise a test that hangs would use up the time of CI, and stay unnamed.
 SILENCE_MAX = float(os.environ.get("SOUVERAIN_TEST_SILENCE_MAX", "1200"))

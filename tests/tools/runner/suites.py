@@ -26,7 +26,7 @@ class Suite:
 
     @property
     def name(self) -> str:
-        """The folder of its sources, such as `privacy/src`."""
+        """The folder of its sources, such as `store/owners/src`."""
         return os.path.relpath(self.root_file.parent)
 
     @property

@@ -130,8 +130,8 @@ mod tests {
     #[test]
     fn both_guides_describe_every_check() {
         for page in [
-            include_str!("../../../docs/audit.md"),
-            include_str!("../../../docs/fr/audit.md"),
+            include_str!("../../../../docs/audit.md"),
+            include_str!("../../../../docs/fr/audit.md"),
         ] {
             for check in CHECKS
                 .iter()

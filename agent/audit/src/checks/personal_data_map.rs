@@ -1,7 +1,7 @@
 //! The map of personal data classifies every table. There is one finding for each database.
 
 use connectors::AllEngines;
-use privacy::subject::{self, Classification};
+use persons::Classification;
 
 use super::{Check, ForTenants};
 use crate::{
@@ -18,7 +18,7 @@ pub(super) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
-    let maps = match subject::classification(evidence.inputs.home, &AllEngines) {
+    let maps = match persons::classification(evidence.inputs.home, &AllEngines) {
         Ok(maps) => maps,
         Err(error) => {
             let cause = message!("evidence.error", error = error.to_string());

@@ -1,6 +1,6 @@
 //! No request of a data subject is overdue.
 
-use privacy::subject::{self, Request, RequestKind};
+use persons::{Request, RequestKind};
 
 use super::{Check, ForTenants};
 use crate::{
@@ -17,7 +17,7 @@ pub(super) const CHECK: Check = Check {
 };
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
-    let requests = match subject::requests(evidence.inputs.home) {
+    let requests = match persons::requests(evidence.inputs.home) {
         Ok(requests) => requests,
         Err(error) => {
             let cause = message!("evidence.error", error = error.to_string());

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use privacy::tenant::RowMark;
+use owners::tenant::RowMark;
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 use snapshot::clock::now_ms;

@@ -6,7 +6,7 @@ use cid::Cid;
 use holders::copies::{
     Address, Caller, Cloud, CopyError, CopyState, Environment, Options, Records, Settings,
 };
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use secrecy::{ExposeSecret, SecretString};
 use snapshot::name::Name;

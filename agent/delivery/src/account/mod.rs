@@ -14,7 +14,7 @@ mod terms;
 mod tickets;
 
 use cid::Cid;
-use privacy::subject::{ErasureList, Reach};
+use persons::{ErasureList, Reach};
 use protocol::log::entry::{Action, UnverifiedEntry};
 use snapshot::{clock::now_ms, home::Home};
 use store::{file_lock::FileLock, log::LogReader};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use cid::Cid;
-use privacy::subject::{DeliveredPersons, Reach};
+use persons::{DeliveredPersons, Reach};
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 

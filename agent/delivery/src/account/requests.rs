@@ -1,6 +1,6 @@
 //! Keeps the requests of persons with their tenant when an id changes hands.
 
-use privacy::subject::{Register, requests_unchecked};
+use persons::{Register, requests_unchecked};
 use snapshot::home::Home;
 
 use super::Binding;

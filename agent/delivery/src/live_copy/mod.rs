@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 

@@ -9,7 +9,7 @@ use holders::{
     in_place::{PlaceBlocks, Reader, Source},
 };
 use network::web::printable;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::log::tile::parse_bundle;
 use serde_bytes::ByteBuf;
 use snapshot::{blocks::Blocks, keys::Identities, open};

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf, process::Command};
 
 use libp2p_identity::Keypair;
-use privacy::subject::{Reach, TenantName};
+use persons::{Reach, TenantName};
 use snapshot::{
     clock::now_ms,
     home::{Home, InitOptions},

@@ -9,14 +9,16 @@ use std::{
 
 use cid::Cid;
 use connectors::{AllEngines, SourceOptions, files::source::StoredTree};
-use privacy::{
+use masking::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
-    map::Map,
     rules::Rules,
-    subject::StoredMap,
+};
+use owners::{
+    map::Map,
     subset::{Filter, Request},
 };
+use persons::StoredMap;
 use protocol::log::entry::Action;
 use snapshot::{
     catalog,
@@ -40,7 +42,7 @@ use crate::{
 };
 
 use self::report_file::ReportFile;
-pub use privacy::report::Report;
+pub use masking::report::Report;
 
 #[derive(Clone, Debug, Default, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
@@ -171,7 +173,7 @@ pub fn draft(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Res
         }
         map.extend(given);
         let _bar = session.step("reading");
-        Ok(privacy::draft::draft(
+        Ok(masking::draft::draft(
             database,
             !trees.is_empty(),
             map,

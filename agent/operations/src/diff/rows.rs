@@ -231,7 +231,7 @@ impl Withheld {
     }
 }
 
-/// Returns true if a text has the form of a random or numbered placeholder. `web/changes/withheld.js` has the same rule.
+/// Returns true if a text has the form of a random or numbered placeholder. `agent/web/changes/withheld.js` has the same rule.
 fn looks_made_up(text: &str, native_type: &str) -> bool {
     let is_digit = |letter: char| matches!(letter, '0'..='9' | 'a'..='f' | '-');
     if let Some(digits) = text.strip_prefix('~') {

@@ -2,7 +2,7 @@
 
 use connectors::{SourceOptions, database::DatabasePattern};
 use delivery::homes;
-use privacy::{
+use owners::{
     PrivacyError,
     subset::Request,
     tenant::{self, Census, CensusRequest, FileClaims, Survey},

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use connectors::csv::{self, judge_header};
-use privacy::detect::names_a_person;
+use owners::detect::names_a_person;
 use protocol::{dialect::Dialect, text::Encoding};
 use tables::{
     csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator},

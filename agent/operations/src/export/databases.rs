@@ -6,7 +6,7 @@ use std::{
 };
 
 use connectors::{SourceOptions, database::DatabasePattern};
-use privacy::{
+use owners::{
     subset::Request,
     tenant::{Census, EachTenant, ExportableTable, TenantSource, changes::Sums},
 };

@@ -5,10 +5,8 @@ use std::borrow::Cow;
 use cid::Cid;
 use connectors::SourceOptions;
 use delivery::{Contents, OrphanCheck, Table, account::Selection};
-use privacy::{
-    subject::Reach,
-    tenant::{Division, ExportableTable, FileClaims, FileIndex, TenantSource, Tree},
-};
+use owners::tenant::{Division, ExportableTable, FileClaims, FileIndex, TenantSource, Tree};
+use persons::Reach;
 use protocol::manifest::WarningKind;
 use snapshot::{home::Home, source::Source};
 use store::Store;
@@ -235,7 +233,7 @@ impl Divided<'_> {
         let reach = Reach {
             has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
             shared: source.shared_tables(),
-            persons: privacy::subject::DeliveredPersons::of(source)?,
+            persons: persons::DeliveredPersons::of(&mut source)?,
             ..Reach::of_omissions(source.omissions())
         };
         let source: Box<dyn Source> = Box::new(source);

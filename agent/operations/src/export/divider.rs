@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use privacy::{
+use owners::{
     subset::Request,
     tenant::{BrokenKeys, Division, FileClaims, changes::Sums},
 };

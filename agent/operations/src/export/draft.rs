@@ -30,7 +30,7 @@ impl TenantOptions {
         let draft = self.with_database(session, given, options, |database, _| {
             let (request, file) = self.request(session, &*database, options)?;
             let _bar = session.step("reading");
-            Ok(privacy::tenant::draft(
+            Ok(owners::tenant::draft(
                 database,
                 request,
                 file.as_deref(),

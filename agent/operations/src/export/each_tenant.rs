@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use delivery::{homes, roster::Roster};
-use privacy::{
+use owners::{
     map::Map,
     subset::Request,
     tenant::{self, EachTenant, ExportableTable},

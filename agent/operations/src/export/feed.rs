@@ -1,7 +1,7 @@
 //! Follows the changes of the database of an export for each tenant.
 
 use connectors::{database::DatabasePattern, has_prefix};
-use privacy::tenant::changes::Marks;
+use owners::tenant::changes::Marks;
 use snapshot::home::Home;
 use tables::database::{Database, feed::FeedOptions};
 

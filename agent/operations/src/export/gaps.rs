@@ -8,7 +8,7 @@ use std::{
 
 use cid::Cid;
 use connectors::gaps;
-use privacy::tenant::{FileDigests, TenantSource};
+use owners::tenant::{FileDigests, TenantSource};
 use protocol::manifest::SourceWarning;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{

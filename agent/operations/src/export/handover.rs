@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, fs};
 
 use delivery::{OrphanCheck, roster::Roster};
-use privacy::tenant::{Division, FrameReader, FrameWriter, Tree};
+use owners::tenant::{Division, FrameReader, FrameWriter, Tree};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 

@@ -2,7 +2,7 @@
 
 use std::{fs, io::ErrorKind, path::Path};
 
-use privacy::tenant::{EarlierColumns, changes::Sums};
+use owners::tenant::{EarlierColumns, changes::Sums};
 use snapshot::{clock::now_ms, disk::durable_file};
 
 use super::Digest;

@@ -14,7 +14,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use privacy::tenant::{Division, StrayGroup, Strays};
+use owners::tenant::{Division, StrayGroup, Strays};
 use serde::{Deserialize, Serialize};
 use snapshot::clock::now_ms;
 use system::access;

@@ -77,10 +77,8 @@ pub use self::{
     selection::{Selection, describe},
     tenant::TenantOptions,
 };
-pub use privacy::{
-    report::{owner_counts, table_counts},
-    subset::{OwnerCount, TableCount},
-};
+pub use masking::report::{owner_counts, table_counts};
+pub use owners::subset::{OwnerCount, TableCount};
 pub use snapshot::export::ExportReport;
 
 /// Longest time between two exports with which [`PurgeDeleted::Default`] removes deleted data within 30 days.

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use privacy::tenant::RowKeys;
+use owners::tenant::RowKeys;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 

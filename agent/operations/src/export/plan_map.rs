@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use connectors::SourceOptions;
-use privacy::{map::Map, subset::Request, tenant};
+use owners::{map::Map, subset::Request, tenant};
 use tables::database::Database;
 
 use super::{Options, TenantOptions, last_round};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use privacy::{
+use owners::{
     map::Map,
     subset::{ForeignRows, Request, Tenant},
 };

@@ -10,7 +10,7 @@ use std::{
 };
 
 use cid::Cid;
-use privacy::tenant::FileDigests;
+use owners::tenant::FileDigests;
 use serde::{Deserialize, Serialize};
 use snapshot::{
     catalog::{self, ListedSnapshot, SourceId, delivered},

@@ -10,7 +10,7 @@ use std::{
 };
 
 use delivery::subscription::kept_contents;
-use privacy::tenant::{Strays, TenantSource};
+use owners::tenant::{Strays, TenantSource};
 use serde::{Deserialize, Serialize};
 use snapshot::{
     home::Home,

@@ -7,12 +7,12 @@ use std::{
 };
 
 use connectors::{AllEngines, SourceOptions, files::source::StoredTree, has_prefix, is_bucket};
-use privacy::{
+use owners::{
     map::{DeclaredReference, Map},
-    subject::StoredMap,
     subset::{OwnerCount, Request, TableCount},
     tenant::{EachTenant, FilePattern, TenantSource, Tree},
 };
+use persons::StoredMap;
 use snapshot::source::Source;
 use tables::database::Database;
 

@@ -3,7 +3,7 @@
 use std::path::{self, Path};
 
 use connectors::is_bucket;
-use privacy::{
+use owners::{
     map::Map,
     subset::Request,
     tenant::{FileClaims, FilePattern, SelectedFiles, TenantSource},

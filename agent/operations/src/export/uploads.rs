@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use privacy::tenant::{FileDigest, FileDigests};
+use owners::tenant::{FileDigest, FileDigests};
 use serde::{Deserialize, Serialize};
 
 /// With this many paths, the loss of a third looks like less than a quarter in about one case of 500.

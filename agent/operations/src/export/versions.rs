@@ -3,7 +3,7 @@
 use std::{fmt::Debug, fs};
 
 use delivery::OrphanCheck;
-use privacy::{
+use owners::{
     subset::Request,
     tenant::{BrokenKeys, FileClaims, FileIndex, FileWatch, changes::Basis},
 };

@@ -9,7 +9,7 @@ use delivery::{
 };
 use holders::copies::Settings;
 use jiff::Span;
-use privacy::tenant::ExportableTable;
+use owners::tenant::ExportableTable;
 
 use super::{Plan, Schedule};
 use crate::{Error, Session, input::Age, settings::InvalidOption, text::Printable};

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::map::Map;
+use owners::map::Map;
 use snapshot::{disk::durable_file, name::Name};
 use store::{backing, file_lock::FileLock};
 use toml_edit::{Document, DocumentMut, Item, TableLike};

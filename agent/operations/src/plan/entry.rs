@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::map::DeclaredReference;
+use owners::map::DeclaredReference;
 use serde::{Deserialize, de::IntoDeserializer};
 use toml_edit::{Item, TableLike, Value};
 

@@ -5,7 +5,7 @@ use std::{path::Path, str::FromStr, time::Duration};
 use connectors::database::lacks_feed;
 use delivery::{Promise, roster::Roster, rounds};
 use jiff::{SignedDuration, Span};
-use privacy::tenant::EachTenant;
+use owners::tenant::EachTenant;
 
 use super::{
     Plan,

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use privacy::{map::Map, tenant::EachTenant};
+use owners::{map::Map, tenant::EachTenant};
 
 use super::{Plan, state};
 use crate::{

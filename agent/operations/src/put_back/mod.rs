@@ -12,12 +12,12 @@ use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
 use connectors::{AllEngines, database};
-use privacy::{
+use owners::{
     map::Map,
-    subject::StoredMap,
     subset::{Request, Tenant},
     tenant::put_back::{Credentials, Plan, Wanted, Written},
 };
+use persons::StoredMap;
 use tables::database::{Database, Intent, Location, Triggers, Writer};
 
 pub(crate) use self::snapshot::{database, select};
@@ -29,7 +29,7 @@ use crate::{
     restore::{self, Settings},
     text::{Printable, shell_quoted},
 };
-pub use privacy::tenant::put_back::{NewKey, TableChanges};
+pub use owners::tenant::put_back::{NewKey, TableChanges};
 
 /// Maximum number of attempts while other sessions add rows to the tenant.
 const ATTEMPTS_MAX: usize = 3;

@@ -5,7 +5,7 @@ use std::path::Path;
 use cid::Cid;
 use connectors::{database::StoredDatabase, files::source::StoredTree, may_have_erasures};
 use delivery::homes;
-use privacy::{
+use owners::{
     PrivacyError,
     subset::Request,
     tenant::put_back::{BlankedTables, Mode, Wanted},

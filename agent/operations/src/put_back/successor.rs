@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 
 use connectors::database;
 use delivery::homes::is_same_id;
-use privacy::{
+use owners::{
     PrivacyError,
     map::Map,
-    subject::TenantName,
     tenant::{
         Census, CensusRequest, EachTenant, RowMark, RowState,
         put_back::{Plan, Wanted},
     },
 };
+use persons::TenantName;
 use tables::database::{Database, Intent};
 
 use super::{

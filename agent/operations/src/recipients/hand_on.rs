@@ -2,7 +2,7 @@
 
 use cid::Cid;
 use connectors::{PLANNER, may_have_erasures};
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::{
     access, catalog,
     import::Selection,

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use privacy::{subset::Tenant, tenant::put_back::Mode};
+use owners::{subset::Tenant, tenant::put_back::Mode};
 
 use super::Settings;
 use crate::{

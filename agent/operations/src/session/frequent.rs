@@ -2,7 +2,7 @@
 
 use std::{fs, io::ErrorKind, path::Path};
 
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::{clock, export::Chain, home::Home};
 
 use super::Session;

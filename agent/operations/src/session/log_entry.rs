@@ -6,7 +6,7 @@
 use std::{cell::RefCell, error::Error as StdError, io, iter, path::Path};
 
 use cid::Cid;
-use privacy::subset::TableCount;
+use owners::subset::TableCount;
 use protocol::log::entry::{Action, Outcome};
 use snapshot::home::Home;
 use tlog::{

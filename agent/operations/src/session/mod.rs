@@ -18,7 +18,6 @@ use std::{
     cell::{Cell, OnceCell, RefCell},
     collections::BTreeSet,
     fmt,
-    fs::File,
     path::PathBuf,
     sync::Mutex,
     sync::{

@@ -4,7 +4,7 @@ use std::{rc::Rc, sync::PoisonError};
 
 use delivery::{DeliveryError, MirrorError, held_erasures, mirror::Search, subscription::Mirror};
 use holders::copies::{Address, Folder, Options};
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::keys::Identities;
 
 use super::Session;

@@ -11,7 +11,7 @@ use std::{
 
 use age::{secrecy::ExposeSecret, x25519};
 use jiff::tz::TimeZone;
-use privacy::subject::{Language, PersonalData, TenantName};
+use persons::{Language, PersonalData, TenantName};
 use serde::{Deserialize, Serialize};
 use snapshot::{clock, disk::durable_file, home::Home};
 use store::{

@@ -2,8 +2,8 @@
 //!
 //! [`prepare`] searches, and [`Planned::apply`] makes the changes that it found. [`run`] does both, without a question in between.
 
-pub use privacy::subject::{Action, DatabasePlan, FileAction, Step};
-use privacy::subject::{CompletedErasure, PlannedErasure};
+pub use persons::{Action, DatabasePlan, FileAction, Step};
+use persons::{CompletedErasure, PlannedErasure};
 use protocol::log::entry;
 use serde::Serialize;
 

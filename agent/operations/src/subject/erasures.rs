@@ -6,7 +6,7 @@ use std::{
 };
 
 use delivery::lost_erasures;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;

@@ -5,8 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use privacy::subject::Language;
-use privacy::subject::{PersonalData, Register, Scope};
+pub use persons::Language;
+use persons::{PersonalData, Register, Scope};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{disk::deletion::refuse_home, keys::RecipientSet};

@@ -12,7 +12,7 @@ use delivery::{
     homes,
     roster::{Cause, Roster},
 };
-use privacy::subject::{Addressee, Forwarded, Published, StoredMap, TenantName};
+use persons::{Addressee, Forwarded, Published, StoredMap, TenantName};
 use snapshot::home::{Home, lacks_recipients};
 use tlog::LogError;
 

@@ -1,8 +1,8 @@
 //! Proposes the map of a database's personal data.
 
 use connectors::AllEngines;
-pub use privacy::subject::MapUpdate;
-use privacy::subject::{Decisions, StoredMap};
+pub use persons::MapUpdate;
+use persons::{Decisions, StoredMap};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{home::Home, location};

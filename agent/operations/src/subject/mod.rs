@@ -15,14 +15,10 @@ pub mod relayed;
 pub mod requests;
 
 use connectors::AllEngines;
-use privacy::{
-    Problem,
-    subject::{Inquiry, StoredMap, TenantScope},
-};
-pub use privacy::{
-    subject::{TenantName, Who},
-    subset::Tenant,
-};
+use owners::Problem;
+pub use owners::subset::Tenant;
+use persons::{Inquiry, StoredMap, TenantScope};
+pub use persons::{TenantName, Who};
 use snapshot::{home::Home, location};
 
 use self::discretion::Censor;

@@ -1,7 +1,8 @@
 //! Finds the map with which a plan exports tenants from a database.
 
 use connectors::database::locate;
-use privacy::{map::Map, subject::TenantName};
+use owners::map::Map;
+use persons::TenantName;
 use snapshot::home::Home;
 
 use crate::{Error, Session, export, plan, plan::Plan};

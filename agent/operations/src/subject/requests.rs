@@ -1,8 +1,8 @@
 //! The register of requests and their due dates.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-pub use privacy::subject::RequestKind;
-use privacy::subject::{self, ErasureList, Register, Request, TenantName};
+pub use persons::RequestKind;
+use persons::{ErasureList, Register, Request, TenantName};
 use protocol::log::entry::Action;
 use serde::{Serialize, Serializer};
 use snapshot::{clock, home::Home, keys::Identities};
@@ -90,7 +90,7 @@ pub struct Report {
 /// Returns all requests, with the names if an identity decrypts them.
 pub fn list(session: &Session, keys: &KeyOptions) -> Result<Vec<Report>, Error> {
     let home = &session.open_home()?;
-    let requests = subject::requests_unchecked(home)?;
+    let requests = persons::requests_unchecked(home)?;
     warn_of_lost_erasures(
         session,
         home,
@@ -108,7 +108,7 @@ pub fn list(session: &Session, keys: &KeyOptions) -> Result<Vec<Report>, Error> 
 
 /// Returns all requests without names, even if the home has an identity.
 pub fn list_without_names(home: &Home) -> Result<Vec<Report>, Error> {
-    let requests = subject::requests_unchecked(home)?;
+    let requests = persons::requests_unchecked(home)?;
     let report = |request| Report::new(request, None);
     Ok(requests.iter().map(report).collect())
 }
@@ -116,7 +116,7 @@ pub fn list_without_names(home: &Home) -> Result<Vec<Report>, Error> {
 /// Returns the id of an open request with the kind, the person and the tenant of a new one.
 pub fn find_open(home: &Home, new: &AddOptions) -> Result<Option<u64>, Error> {
     let (kind, tenant) = (new.kind.into(), new.tenant.name());
-    Ok(subject::open_request(
+    Ok(persons::open_request(
         home,
         kind,
         &new.who,

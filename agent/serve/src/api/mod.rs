@@ -217,7 +217,7 @@ mod tests {
     /// `BLESS=1` updates the file.
     #[test]
     fn committed_description_is_current() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/openapi.json");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/openapi.json");
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(path, super::description()).unwrap();
         }

@@ -9,7 +9,7 @@ use super::{
     Generalisation, Goal, Loss,
     partition::{Class, Merger, Tuple},
 };
-use crate::{PrivacyError, input::stop_if_asked};
+use owners::{PrivacyError, input::stop_if_asked};
 
 /// Maximum number of quasi-identifiers for which the search is complete.
 const COMPLETE_MAX: usize = 11;

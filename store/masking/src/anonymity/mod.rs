@@ -20,12 +20,12 @@ use tables::{
 
 pub use self::risk::{ExposedClass, Inference, Risk};
 use self::{risk::Tally, tuples::Tuples};
-use crate::{
+use crate::transform::{Level, Transformer};
+use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
     spelling::Style,
     subset::{RowSet, Subset},
-    transform::{Level, Transformer},
 };
 
 /// An `[anonymity.TABLE]` table of the rules.

@@ -9,7 +9,7 @@ use tables::rows::Value;
 use zeroize::Zeroizing;
 
 use super::{Goal, tuples::Dictionary};
-use crate::{
+use owners::{
     PrivacyError,
     sort::{Sorter, keyed_hash, random_key},
     spelling::NumberStyle,

@@ -8,7 +8,8 @@ use super::{
     Goal,
     lattice::{Data, Labels},
 };
-use crate::{PrivacyError, Problem, input::Row, spelling::Style, transform::Level};
+use crate::transform::Level;
+use owners::{PrivacyError, Problem, input::Row, spelling::Style};
 
 /// Maximum memory in bytes for the combinations, and for the search among them.
 const MEMORY_MAX: usize = 80 << 20;

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, mem, sync::LazyLock, thread};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use tables::{rows::memory, schema::Table};
 
-use crate::{PrivacyError, Problem, input::Row};
+use owners::{PrivacyError, Problem, input::Row};
 
 /// Size of a batch in bytes. `shuffle` exchanges values within a batch.
 const BATCH_SIZE: usize = 256 << 10;

@@ -3,11 +3,11 @@
 use tables::{rows::Value, values::Type};
 
 use super::{batch::Batch, mask::Masker};
-use crate::{
+use crate::transform::{Command, Rule, Transformer};
+use owners::{
     PrivacyError, Problem,
     input::Row,
     sort::{keyed_hash, random_key},
-    transform::{Command, Rule, Transformer},
 };
 
 type Values = Vec<Option<Value<'static>>>;

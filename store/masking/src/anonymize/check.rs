@@ -7,7 +7,7 @@ use tables::{
     schema::{Condition, Table},
 };
 
-use crate::{Problem, schema::Array, sort::keyed_hash};
+use owners::{Problem, schema::Array, sort::keyed_hash};
 
 /// Constraint that reads a changed column, so that each new row must be tested.
 #[derive(Clone, Debug)]

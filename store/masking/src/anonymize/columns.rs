@@ -12,12 +12,14 @@ use super::{
     when::{self, Branch},
 };
 use crate::{
-    PrivacyError, Problem,
     anonymity::Transformers,
-    input::Row,
-    map::{Reference, ResolvedMap, Role, has_values},
     rules::Rules,
     transform::{JsonRules, Rule, Transformer},
+};
+use owners::{
+    PrivacyError, Problem,
+    input::Row,
+    map::{Reference, ResolvedMap, Role, has_values},
 };
 
 /// Positions of a table, and of a column in it.

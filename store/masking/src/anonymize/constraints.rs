@@ -13,10 +13,8 @@ use super::{
     columns::ColumnRules,
     unique::Unique,
 };
-use crate::{
-    Problem,
-    transform::{Context, Keys, Transformer},
-};
+use crate::transform::{Context, Keys, Transformer};
+use owners::Problem;
 
 /// Number of invented values with which a CHECK is tried.
 const TRIALS: u32 = 64;

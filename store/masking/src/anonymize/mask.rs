@@ -17,11 +17,13 @@ use super::{
     search,
 };
 use crate::{
+    leak::{Filter, Place, Searcher, Suspect},
+    transform::{Context, Keys, Rule, Transformer},
+};
+use owners::{
     PrivacyError, Problem, detect,
     input::Row,
-    leak::{Filter, Place, Searcher, Suspect},
     schema::{kind_of, refusal},
-    transform::{Context, Keys, Rule, Transformer},
 };
 
 /// Number of harmless fields that are remembered for each column.

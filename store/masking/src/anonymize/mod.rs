@@ -41,20 +41,22 @@ use self::{
     search::Search,
 };
 use crate::{
-    PrivacyError, Problem,
     anonymity::Study,
     domain::DomainKey,
     leak::LeakSummary,
+    report::Report,
+    rules::Choice,
+    transform::{Keys, Rule, Transformer},
+};
+use owners::{
+    PrivacyError, Problem,
     map::Role,
     model::Model,
     output::Output,
-    report::Report,
-    rules::Choice,
     schema::by_table,
     sort::{Sorter, random_key},
     subset::Subset,
     tenant::conceal::Concealment,
-    transform::{Keys, Rule, Transformer},
 };
 
 /// Masked rows of a database.

@@ -13,12 +13,14 @@ use super::{
     patterns::{self, Patterns, is_pattern, qualified},
 };
 use crate::{
-    Problem,
     anonymity::Goal,
-    map::{ResolvedMap, Role},
     rules::Rules,
-    spelling::letters::composed,
     transform::{Rule, Transformer},
+};
+use owners::{
+    Problem,
+    map::{ResolvedMap, Role},
+    spelling::letters::composed,
 };
 
 /// Rules of a pattern by the [`column_key`] of their names. The flag is true once a table has the column.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use tables::rows::RowSyntax;
 
-use crate::Problem;
+use owners::Problem;
 
 const WILDCARDS: [char; 2] = ['*', '?'];
 

@@ -6,7 +6,8 @@ use tables::{
 };
 
 use super::columns::ColumnRules;
-use crate::{PrivacyError, input::Row, transform::Transformer};
+use crate::transform::Transformer;
+use owners::{PrivacyError, input::Row};
 
 pub(super) struct PlainLines<'a> {
     syntax: RowSyntax,

@@ -16,17 +16,19 @@ use super::{
     named,
 };
 use crate::{
-    PrivacyError, Problem,
     anonymity::Study,
+    rules::{Choice, Rules},
+    transform::Transformer,
+};
+use owners::{
+    PrivacyError, Problem,
     detect::header,
     files::StoredFiles,
     input::{Input, Row},
     map::{ResolvedMap, Role},
     model::Model,
-    rules::{Choice, Rules},
     subset::{Request, scope::exclude_other_schemas},
     tenant::conceal::Concealment,
-    transform::Transformer,
 };
 
 /// Number of rows in which a rule with `when` must mask one, or else its column counts as kept.

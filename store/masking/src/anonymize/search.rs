@@ -14,13 +14,15 @@ use super::{
     columns::ColumnRules,
 };
 use crate::{
+    leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
+    transform::{JsonRules, Keys, Rule, Transformer},
+};
+use owners::{
     PrivacyError, detect,
     files::StoredFiles,
     input::{Input, Row},
     json::{Json, Step},
-    leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
     schema::{Array, hstore},
-    transform::{JsonRules, Keys, Rule, Transformer},
 };
 
 /// Number of bytes of a file that are searched at once.

@@ -11,11 +11,11 @@ use super::{
     columns::{ColumnId, ColumnRules},
     when,
 };
-use crate::{
+use crate::transform::Transformer;
+use owners::{
     PrivacyError,
     input::Input,
     map::{ResolvedMap, Role},
-    transform::Transformer,
 };
 
 /// Shows each rule all values of its column, also those of rows that are not selected. Returns warnings.

@@ -16,14 +16,11 @@ use super::{
     survey,
 };
 use crate::{
-    PrivacyError, Problem,
-    input::Input,
     leak::{Filter, Place},
     rules::Rules,
-    sort::Sorter,
-    tenant::conceal::Concealment,
     transform::{Keys, Transformer},
 };
+use owners::{PrivacyError, Problem, input::Input, sort::Sorter, tenant::conceal::Concealment};
 
 /// Number of values with which a constraint must be tested. A table with fewer rows is masked with several keys.
 const TESTS_MIN: u64 = 32;

@@ -6,10 +6,8 @@ use super::{
     check::{Check, Test, UniqueKey, conflict},
     constraints::RuledTable,
 };
-use crate::{
-    Problem,
-    transform::{Rule, Transformer},
-};
+use crate::transform::{Rule, Transformer};
+use owners::Problem;
 
 /// A unique constraint or index.
 #[derive(Clone, Copy)]

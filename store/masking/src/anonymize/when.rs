@@ -9,14 +9,14 @@ use tables::{
 };
 
 use super::columns::ColumnRules;
-use crate::{
+use crate::transform::{Criterion, Rule};
+use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
     map::Role,
     model::names::short_name,
     schema::refusal,
     toml_file::Scalar,
-    transform::{Criterion, Rule},
 };
 
 /// Rule for some rows of a table.

@@ -3,7 +3,7 @@
 use tables::values::{Purpose, Type, TypeKind};
 
 use super::{render::quoted, values::Values};
-use crate::{
+use owners::{
     detect::{Kind, column::Category, form::Form},
     spelling::Style,
 };

@@ -15,7 +15,7 @@ use super::{
     verdict::{Facts, Verdict},
     words,
 };
-use crate::detect::{column::Category, form::Form};
+use owners::detect::{column::Category, form::Form};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {

@@ -5,7 +5,7 @@ use super::{
     verdict::{Facts, Rows},
     words::{self, ends_with},
 };
-use crate::{
+use owners::{
     detect::{
         Kind,
         column::{Category, Finding, classify},

@@ -9,7 +9,7 @@ use super::{
     values::Values,
     words,
 };
-use crate::{
+use owners::{
     detect::{column_name::ColumnName, form::Form, is_first_name},
     json::{Json, Step},
     model::secrets::is_secret_member,

@@ -13,7 +13,7 @@ use super::{
     verdict::{Facts, Rows},
     words::{self, ends_with},
 };
-use crate::{
+use owners::{
     detect::{Kind, column::Category, column_name::ColumnName, form::Form},
     model::{Model, Reasoned, SecretKind, TableKind, names, secrets},
 };

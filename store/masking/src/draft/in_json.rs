@@ -12,7 +12,7 @@ use super::{
     verdict::{Facts, Rows, Verdict},
     words,
 };
-use crate::{
+use owners::{
     detect::{column::Category, form::Form},
     model::{Reasoned, names},
 };

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Drafter, choice::Choice};
-use crate::{
+use crate::anonymize::columns::{self, ColumnId};
+use owners::{
     PrivacyError,
-    anonymize::columns::{self, ColumnId},
     map::{Map, Reference, ResolvedMap, Role},
     model::Guess,
 };

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::{Drafter, choice::Choice, facts::TableFacts, profile, words};
 use crate::{
-    PrivacyError,
     anonymize::{columns::ColumnId, trial::Leaks},
+    leak::Filter,
+};
+use owners::{
+    PrivacyError,
     detect::{column::Category, form::Form},
     input::Input,
-    leak::Filter,
 };
 
 /// Number of leaks of a column after which its values no longer decide on its next rule.

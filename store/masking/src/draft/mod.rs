@@ -33,10 +33,9 @@ use tables::{
 };
 
 use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
-use crate::{
-    PrivacyError,
-    anonymize::columns::ColumnId,
-    detect,
+use crate::anonymize::columns::ColumnId;
+use owners::{
+    PrivacyError, detect,
     input::Input,
     map::{DeclaredReference, Map, Role},
     model::{Guess, Model, TableKind},

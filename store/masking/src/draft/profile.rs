@@ -13,9 +13,9 @@ use super::{
     leaks::Findings,
     words,
 };
-use crate::{
+use crate::anonymize::batch::check_memory;
+use owners::{
     PrivacyError,
-    anonymize::batch::check_memory,
     detect::{column_name::has_word, form::Form},
     input::{Input, Row},
     json::{Json, Step},

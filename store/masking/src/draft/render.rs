@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::{Drafter, units::Unit};
-use crate::error::printable;
+use owners::error::printable;
 
 const HEADER: &str = "# Draft of rules for `souverain anonymize`. Check each rule: no program recognises all personal data.\ndomain = \"default\"\n";
 

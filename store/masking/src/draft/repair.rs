@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Draft, Drafter};
 use crate::{
-    PrivacyError, Problem,
     anonymize::{
         columns::ColumnId,
         trial::{Failure, Trial},
     },
+    rules::Rules,
+};
+use owners::{
+    PrivacyError, Problem,
     input::{Input, stop_if_asked},
     model::TableKind,
-    rules::Rules,
 };
 
 /// Maximum number of trials. Each changes all rules that failed, but finds only one failing row in each table.

@@ -15,10 +15,8 @@ use super::{
     standing::Kept,
     verdict::{Facts, Verdict},
 };
-use crate::{
-    PrivacyError, anonymize::Plan, input::Input, json::JsonPath, model::Model,
-    transform::Transformer,
-};
+use crate::{anonymize::Plan, transform::Transformer};
+use owners::{PrivacyError, input::Input, json::JsonPath, model::Model};
 
 /// Number of rows that are examined in each table.
 const ROWS_MAX: u64 = 1000;

@@ -5,13 +5,11 @@ use std::collections::BTreeSet;
 use tables::{schema::Edit, values::Type};
 
 use super::{Drafter, leaks::Findings};
-use crate::{
-    anonymize::layout,
-    detect::{
-        self,
-        column::{Category, classify},
-        form::Form,
-    },
+use crate::anonymize::layout;
+use owners::detect::{
+    self,
+    column::{Category, classify},
+    form::Form,
 };
 
 const HARMLESS: &str = "no identifier found";

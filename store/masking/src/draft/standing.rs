@@ -1,7 +1,7 @@
 //! Reasons to keep the values of a column, and the values that each reason covers.
 
 use super::{leaks::Hit, values::Values};
-use crate::detect::form::Form;
+use owners::detect::form::Form;
 
 /// Number of rows from which a value of a category belongs to the application, not to a person.
 const FREQUENT: u64 = 3;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::schema::{Schema, Table};
 
 use super::choice::Choice;
-use crate::model::names::{namespace, short_name};
+use owners::model::names::{namespace, short_name};
 
 pub(super) struct Unit<'a> {
     /// Name of a table, or a pattern.

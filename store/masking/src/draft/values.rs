@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use super::leaks::Hit;
-use crate::detect::form::Form;
+use owners::detect::form::Form;
 
 /// Number of values that detection examines together, and their maximum length.
 const SAMPLE_MAX: usize = 200;

@@ -10,7 +10,7 @@ use super::{
     values::Values,
     words::{self, ends_with},
 };
-use crate::{
+use owners::{
     detect::{
         column::{Category, Finding, classify},
         column_name::ColumnName,

@@ -1,6 +1,6 @@
 //! Words by which a draft tells the names of persons from those of things. All are in the singular.
 
-use crate::{
+use owners::{
     detect::{
         column::Category,
         column_name::{ColumnName, has_word},

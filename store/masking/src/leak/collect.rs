@@ -8,7 +8,7 @@ use super::{
     is_timestamp, windows,
     words::Words,
 };
-use crate::spelling::letters::{Accents, composed};
+use owners::spelling::letters::{Accents, composed};
 
 /// Values that are no identifiers, reduced to their words.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use unicode_normalization::char::compose;
 
 use super::ascii::{ALPHANUMERIC, ESCAPE, GAP, HEX, SIGN, UPPER, is};
-use crate::spelling::letters::composed;
+use owners::spelling::letters::composed;
 
 /// Minimum number of hexadecimal or Base64 digits to decode. Fewer cannot hold an identifier.
 const DIGITS_MIN: usize = 8;

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, ops::Range};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{DECODINGS_MAX, LEN_MAX, LEN_MIN, SHORT_LEN, decode, windows, words::Words};
-use crate::spelling::letters::Accents;
+use owners::spelling::letters::Accents;
 
 /// Length from which a single word also matches several words: `Martin` is not in `mart in`.
 pub(super) const SPLIT_LEN_MIN: usize = 9;

@@ -23,7 +23,7 @@ pub(crate) use self::{
     collect::{Collector, Ignored},
     filter::Filter,
 };
-use crate::{
+use owners::{
     PrivacyError,
     schema::starts_with_date,
     sort::{RecordFile, Sorter, random_key},

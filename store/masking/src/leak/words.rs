@@ -5,7 +5,7 @@ use std::ops::Range;
 use unicode_normalization::char::compose;
 
 use super::ascii::{self, ALPHANUMERIC, DIGIT, HEX, LOWER, UPPER};
-use crate::spelling::letters::{
+use owners::spelling::letters::{
     Accents, ascii_punctuation, expansion, fold_letter, is_accent, is_foldable,
 };
 

@@ -13,8 +13,8 @@ use self::render::Section;
 use crate::{
     anonymity::{Inference, Loss, Risk, TableRisk},
     leak::LeakSummary,
-    subset::{OwnerCount, TableCount},
 };
+use owners::subset::{OwnerCount, TableCount};
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Report {
@@ -63,7 +63,7 @@ pub fn owner_counts(counts: &[OwnerCount]) -> String {
         let _ = writeln!(
             text,
             "  {:width$}  {owners}",
-            crate::error::printable(&count.table)
+            owners::error::printable(&count.table)
         );
     }
     text

@@ -1,6 +1,6 @@
 //! Lays out the sections of a report as text or as HTML.
 
-use crate::error::printable;
+use owners::error::printable;
 
 const STYLE: &str = include_str!("style.css");
 

@@ -15,7 +15,7 @@ use snapshot::progress::Progress;
 use system::processes::{self, CommandExt, Ending};
 use tables::rows::{Value, tab_separated};
 
-use crate::{Problem, Reason};
+use owners::{Problem, Reason};
 
 /// Maximum time for one batch.
 const TIME_LIMIT: Duration = Duration::from_secs(600);

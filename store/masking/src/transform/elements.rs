@@ -6,7 +6,7 @@ use tables::{
 };
 
 use super::{JsonRules, Rule, Transformer, invalid};
-use crate::{
+use owners::{
     Problem,
     schema::{Array, hstore, refusal},
 };

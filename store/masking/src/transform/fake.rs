@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use crate::name_lists::NAMES;
+use owners::name_lists::NAMES;
 
 /// Maximum length of a name in the lists, and of the other words of a street or a city.
 const WORD_LEN_MAX: usize = 10;

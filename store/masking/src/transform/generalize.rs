@@ -12,7 +12,7 @@ use super::{
     shift::{is_placeholder, not_a_number},
     spellings::read_number,
 };
-use crate::{
+use owners::{
     Problem,
     schema::{refusal, starts_with_date},
     spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order, Style},

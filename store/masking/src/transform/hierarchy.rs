@@ -8,7 +8,7 @@ use std::{
 use tables::csv::{CsvError, CsvOptions, Reader, Separator};
 
 use super::{generalize::Level, invalid};
-use crate::Problem;
+use owners::Problem;
 
 type Lines = HashMap<String, Vec<String>>;
 

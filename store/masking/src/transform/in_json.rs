@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, de::Error};
 use tables::{rows::Value, values::Type};
 
 use super::{Context, Rule, Transformer, constant, invalid};
-use crate::{
+use owners::{
     Problem,
     json::{Json, JsonPath, Step},
 };

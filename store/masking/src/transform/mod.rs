@@ -1,6 +1,6 @@
 //! Transformers, which replace single values.
 //!
-//! Users store pseudonyms, so no result may ever change. `privacy/vectors.toml` has examples of each transformer.
+//! Users store pseudonyms, so no result may ever change. `store/masking/vectors.toml` has examples of each transformer.
 
 mod command;
 mod elements;
@@ -42,10 +42,10 @@ use self::{
     password::Password,
     shift::{Noise, ShiftDate},
 };
-use crate::{
+use crate::leak::Filter;
+use owners::{
     Problem, detect,
     input::Row,
-    leak::Filter,
     toml_file::{OneOrMany, Scalar},
 };
 

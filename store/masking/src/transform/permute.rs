@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use tables::values::is_uuid;
 
 use super::ff1::Ff1;
-use crate::Problem;
+use owners::Problem;
 
 /// Limits of the integer types, which no pseudonym crosses. Each is a range of its own, because only its negative fits the type.
 const LIMITS: [u128; 6] = [

@@ -3,7 +3,7 @@
 use tables::values::{Purpose, Type, TypeKind};
 
 use super::{HASH_LEN, Rule, Transformer, constant, fake::FakeKind};
-use crate::{Problem, schema::refusal};
+use owners::{Problem, schema::refusal};
 
 /// Number of hexadecimal digits from which hashes count as unique. Among 100 million values, the chance of a collision is then
 /// below 1 in 100 million.

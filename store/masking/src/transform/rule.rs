@@ -9,7 +9,7 @@ use tables::{
 };
 
 use super::{Context, Transformer, invalid};
-use crate::{
+use owners::{
     Problem,
     detect::form::Form,
     toml_file::{OneOrMany, Scalar},

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use tables::{rows::ValueKind, values::TypeKind};
 
 use super::{Context, invalid, spellings::read_number};
-use crate::{
+use owners::{
     Problem,
     schema::starts_with_date,
     sort::keyed_hash,

@@ -3,7 +3,7 @@
 use tables::rows::{Value, ValueKind};
 
 use super::Transformer;
-use crate::{
+use owners::{
     Problem,
     json::Json,
     schema::starts_with_date,

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{subset::RowSet, toml_file::from_toml};
+use owners::{subset::RowSet, toml_file::from_toml};
 
 #[derive(Deserialize)]
 struct Vectors {
@@ -53,7 +53,7 @@ fn published_vectors_hold() {
 
 #[test]
 fn word_lists_are_frozen() {
-    let words: Vec<&str> = crate::name_lists::name_lists()
+    let words: Vec<&str> = owners::name_lists::name_lists()
         .flatten()
         .flatten()
         .copied()

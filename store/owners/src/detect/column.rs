@@ -29,7 +29,7 @@ const STREET_ENDINGS: [&str; 10] = [
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Category {
+pub enum Category {
     Structured(Kind),
     /// A number of a person in a format without known check digits.
     Code,
@@ -61,7 +61,7 @@ pub(crate) enum Category {
 }
 
 impl Category {
-    pub(crate) fn is_identifier(self) -> bool {
+    pub fn is_identifier(self) -> bool {
         !matches!(
             self,
             Self::City
@@ -76,7 +76,7 @@ impl Category {
         )
     }
 
-    pub(crate) fn is_quasi_identifier(self) -> bool {
+    pub fn is_quasi_identifier(self) -> bool {
         matches!(
             self,
             Self::BirthDate | Self::City | Self::Postcode | Self::Attribute
@@ -114,12 +114,12 @@ impl fmt::Display for Category {
 }
 
 /// Category of a column, and the reason for it. The reason contains no value.
-pub(crate) type Finding = (Category, String);
+pub type Finding = (Category, String);
 
 /// Values of a column other than NULL and blank text.
 struct Sample<'a>(Vec<&'a str>);
 
-pub(crate) fn classify(name: &str, domain: &Type, values: &[String]) -> Finding {
+pub fn classify(name: &str, domain: &Type, values: &[String]) -> Finding {
     let values: Vec<String> = values
         .iter()
         .map(|value| value.trim().chars().map(typed).collect())

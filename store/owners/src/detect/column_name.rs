@@ -29,14 +29,14 @@ static LISTS: LazyLock<Vec<List>> = LazyLock::new(|| {
     phrases.chain(WORDS).map(split).collect()
 });
 
-pub(crate) struct ColumnName {
+pub struct ColumnName {
     words: Vec<String>,
     /// The words without those such as `de`.
     nouns: Vec<String>,
 }
 
 impl ColumnName {
-    pub(crate) fn new(name: &str) -> Self {
+    pub fn new(name: &str) -> Self {
         let mut words = words_of(name);
         words.retain(|word| !word.is_empty());
         let nouns = words.iter().filter(|word| !has_word(PARTICLES, word));
@@ -47,7 +47,7 @@ impl ColumnName {
     }
 
     /// Returns true for a name such as `email_status`, which does not hold what its other words say.
-    pub(crate) fn is_harmless(&self) -> bool {
+    pub fn is_harmless(&self) -> bool {
         let is_french = |first: &String| {
             has_word(HARMLESS_STARTS, first)
                 && (first != "type" || self.nouns.len() < self.words.len())
@@ -60,7 +60,7 @@ impl ColumnName {
     }
 
     /// Returns true for a name such as `Nom du produit`.
-    pub(crate) fn names_thing(&self) -> bool {
+    pub fn names_thing(&self) -> bool {
         self.named().is_some_and(|named| has_word(THINGS, named))
     }
 
@@ -75,7 +75,7 @@ impl ColumnName {
         self.words.iter().any(|word| has_word(numbers, word))
     }
 
-    pub(crate) fn category(&self) -> Option<Finding> {
+    pub fn category(&self) -> Option<Finding> {
         if self.names_thing() || self.named().is_some_and(|named| has_word(NAMESAKES, named)) {
             return None;
         }
@@ -123,7 +123,7 @@ impl ColumnName {
     }
 }
 
-pub(crate) fn has_word(list: &str, word: &str) -> bool {
+pub fn has_word(list: &str, word: &str) -> bool {
     list.split(' ').any(|known| known == word)
 }
 
@@ -152,13 +152,13 @@ pub(crate) fn split_name(name: &str) -> Vec<String> {
 }
 
 /// Returns the words of a name, in lower case and without accents.
-pub(crate) fn words(name: &str) -> Vec<String> {
+pub fn words(name: &str) -> Vec<String> {
     let mut words = words_of(name);
     words.retain(|word| !word.is_empty());
     words
 }
 
-pub(crate) fn singular(word: &str) -> String {
+pub fn singular(word: &str) -> String {
     let irregular = [
         ("people", "person"),
         ("children", "child"),

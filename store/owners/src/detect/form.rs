@@ -24,7 +24,7 @@ const DIGITS_MIN: usize = 9;
 const TOKEN_STARTS: &str = "sk rk pk tok token secret key ghp gho glpat xoxb xoxp whsec bearer";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub enum Form {
     Truth,
     Number,
     Date,
@@ -53,7 +53,7 @@ pub(crate) enum Form {
 }
 
 impl Form {
-    pub(crate) const ALL: [Self; 16] = [
+    pub const ALL: [Self; 16] = [
         Self::Truth,
         Self::Number,
         Self::Date,
@@ -73,7 +73,7 @@ impl Form {
     ];
 
     /// `text` is not empty, and has no spaces at its ends.
-    pub(crate) fn of(text: &str) -> Self {
+    pub fn of(text: &str) -> Self {
         if let Some(form) = Self::of_scalar(text) {
             return form;
         }
@@ -93,12 +93,12 @@ impl Form {
     }
 
     /// Returns true for the forms that say nothing about a person without the name of their column.
-    pub(crate) fn is_plain(self) -> bool {
+    pub fn is_plain(self) -> bool {
         matches!(self, Self::Truth | Self::Number | Self::Date | Self::Uuid)
     }
 
     /// Returns true for the forms that a copy must not contain.
-    pub(crate) fn identifies(self) -> bool {
+    pub fn identifies(self) -> bool {
         matches!(
             self,
             Self::Token
@@ -111,7 +111,7 @@ impl Form {
     }
 
     /// Returns the form if it is a plain one.
-    pub(crate) fn of_scalar(text: &str) -> Option<Self> {
+    pub fn of_scalar(text: &str) -> Option<Self> {
         let is_in = |others: &[u8]| {
             text.bytes()
                 .all(|byte| byte.is_ascii_digit() || others.contains(&byte))

@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// Fails with the first such column of each table. The error has its position, but not its name.
-pub(crate) fn check_names<'a>(
+pub fn check_names<'a>(
     tables: impl Iterator<Item = &'a Table>,
     database: &Description,
     not_identifiers: &[String],

@@ -1,16 +1,16 @@
 //! Recognises structured identifiers by their form and their check digits.
 
 mod checksum;
-pub(crate) mod column;
-pub(crate) mod column_name;
-pub(crate) mod form;
-pub(crate) mod header;
+pub mod column;
+pub mod column_name;
+pub mod form;
+pub mod header;
 mod personal_names;
 pub(crate) mod secret_names;
 mod vocabulary;
 
 pub use header::names_a_person;
-pub(crate) use personal_names::is_first_name;
+pub use personal_names::is_first_name;
 
 use std::{fmt, net::IpAddr, ops::Range};
 
@@ -116,7 +116,7 @@ fn find_as_written(text: &str) -> Vec<(Range<usize>, Kind)> {
     found
 }
 
-pub(crate) fn emails(text: &str) -> impl Iterator<Item = Range<usize>> {
+pub fn emails(text: &str) -> impl Iterator<Item = Range<usize>> {
     memchr::memchr_iter(b'@', text.as_bytes()).filter_map(|at| email_around(text, at))
 }
 

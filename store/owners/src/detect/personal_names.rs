@@ -35,7 +35,7 @@ static KNOWN: LazyLock<[HashSet<String>; 2]> = LazyLock::new(|| {
 });
 
 /// Returns true for `Hélène` and `JEAN-PIERRE`.
-pub(crate) fn is_first_name(text: &str) -> bool {
+pub fn is_first_name(text: &str) -> bool {
     fold(text).split('-').all(|part| KNOWN[0].contains(part))
 }
 

@@ -27,7 +27,7 @@ const QUALIFIERS: &str = "id ids at on count type kind name status state method 
 pub(crate) const HASHES: &str = "hash hashed digest crypt crypted encrypted bcrypt md5 sha1";
 
 /// Returns true if the name of a member of JSON, of a header or of a setting suggests a secret.
-pub(crate) fn is_secret_member(name: &str) -> bool {
+pub fn is_secret_member(name: &str) -> bool {
     let words = words(name);
     secret_word(&words).is_some() || matches!(&words[..], [word] if has_word("auth pass", word))
 }

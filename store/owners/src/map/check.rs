@@ -11,7 +11,7 @@ type ColumnId = (usize, usize);
 
 impl Map {
     /// Fails if the map has undecided entries, and names their lines.
-    pub(crate) fn refuse_open(&self) -> Result<(), PrivacyError> {
+    pub fn refuse_open(&self) -> Result<(), PrivacyError> {
         let undecided = |name: &String| {
             let problem = Problem::new(
                 format!("{name} is not decided yet"),
@@ -55,7 +55,7 @@ impl Map {
     }
 
     /// Fails if the rules for personal data name a table that does not exist, or [`Map::check`] fails.
-    pub(crate) fn check_personal(&self, schema: &Schema) -> Result<(), PrivacyError> {
+    pub fn check_personal(&self, schema: &Schema) -> Result<(), PrivacyError> {
         let plain = |name: &&String| !name.contains(['*', '?', '[', '{']);
         let harmless = self.not_personal.iter().filter(plain);
         let names = (self.personal.keys().map(|name| ("personal", name)))

@@ -18,20 +18,20 @@ use crate::{
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeclaredReference {
-    pub(crate) from: OneOrMany<String>,
-    pub(crate) to: OneOrMany<String>,
+    pub from: OneOrMany<String>,
+    pub to: OneOrMany<String>,
     /// Place of the key, if the column contains JSON.
     pub(super) path: Option<String>,
     /// Values of other columns in the rows that have this reference.
     #[serde(default)]
     when: BTreeMap<String, Scalar>,
     /// False if a row does not belong to the row that it refers to.
-    pub(crate) owned: Option<bool>,
+    pub owned: Option<bool>,
     /// True if this reference may give a row to a second tenant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) joint: bool,
     #[serde(skip)]
-    pub(crate) kind: ReferenceKind,
+    pub kind: ReferenceKind,
     /// File and line.
     #[serde(skip)]
     pub(super) place: Option<String>,
@@ -39,7 +39,7 @@ pub struct DeclaredReference {
 
 impl DeclaredReference {
     /// Returns a reference from one `TABLE.COLUMN` to another.
-    pub(crate) fn new(from: String, to: String) -> Self {
+    pub fn new(from: String, to: String) -> Self {
         Self {
             from: OneOrMany::One(from),
             to: OneOrMany::One(to),
@@ -59,12 +59,12 @@ impl DeclaredReference {
         self
     }
 
-    pub(crate) fn has_condition(&self) -> bool {
+    pub fn has_condition(&self) -> bool {
         !self.when.is_empty()
     }
 
     /// Encodes a `[[reference]]` table, which begins with an empty line. An empty reason gives no comment.
-    pub(crate) fn to_toml(&self, reason: &str) -> String {
+    pub fn to_toml(&self, reason: &str) -> String {
         let mut text = match reason {
             "" => "\n[[reference]]\n".to_owned(),
             _ => format!("\n[[reference]]  # {}\n", printable(reason)),
@@ -75,7 +75,7 @@ impl DeclaredReference {
         text
     }
 
-    pub(crate) fn to_inline(&self) -> toml_edit::InlineTable {
+    pub fn to_inline(&self) -> toml_edit::InlineTable {
         let Ok(toml_edit::Value::InlineTable(mut table)) = self.serialize(ValueSerializer::new())
         else {
             unreachable!("a reference is a table of TOML");
@@ -85,7 +85,7 @@ impl DeclaredReference {
     }
 
     /// Puts the line of the reference before a problem.
-    pub(crate) fn locate(&self, problem: Problem) -> Problem {
+    pub fn locate(&self, problem: Problem) -> Problem {
         let problem = problem.at(if self.kind == ReferenceKind::Plain {
             "[[reference]]"
         } else {
@@ -97,7 +97,7 @@ impl DeclaredReference {
         }
     }
 
-    pub(crate) fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
+    pub fn resolve(&self, schema: &Schema) -> Result<Vec<Reference>, Problem> {
         let (from, to) = (self.from.as_slice(), self.to.as_slice());
         if from.is_empty() || from.len() != to.len() || (self.path.is_some() && from.len() > 1) {
             return Err(Problem::new(

@@ -3,11 +3,7 @@
 use toml_edit::{Array, DocumentMut, Item, Table, Value};
 
 /// Adds the names that a list lacks, each on its own line.
-pub(crate) fn append<'n>(
-    map: &mut DocumentMut,
-    key: &str,
-    names: impl IntoIterator<Item = &'n String>,
-) {
+pub fn append<'n>(map: &mut DocumentMut, key: &str, names: impl IntoIterator<Item = &'n String>) {
     for name in names {
         let Some(list) = map
             .entry(key)
@@ -31,7 +27,7 @@ pub(crate) fn append<'n>(
 }
 
 /// Returns a table of the map in the form that allows comments.
-pub(crate) fn section<'m>(map: &'m mut Table, key: &str) -> &'m mut Table {
+pub fn section<'m>(map: &'m mut Table, key: &str) -> &'m mut Table {
     let item = map.entry(key).or_insert(toml_edit::table());
     *item = Item::Table(std::mem::take(item).into_table().unwrap_or_default());
     item.as_table_mut().expect("it has just become a table")

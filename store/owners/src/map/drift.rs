@@ -20,7 +20,7 @@ const NAMES_MAX: usize = 20;
 pub(crate) struct Drift {
     gone: BTreeSet<String>,
     /// Missing tables of which tenants did not get all rows or columns.
-    pub(crate) hidden_tables: BTreeSet<String>,
+    pub hidden_tables: BTreeSet<String>,
 }
 
 impl Drift {
@@ -136,7 +136,7 @@ fn table_of(column: &str) -> &str {
 }
 
 /// Returns true if a name has all words of an old one, or nearly its letters.
-pub(crate) fn is_similar(old: &str, name: &str) -> bool {
+pub fn is_similar(old: &str, name: &str) -> bool {
     let stems = |name: &str| BTreeSet::from_iter(words(name).iter().map(|word| singular(word)));
     stems(old).is_subset(&stems(name))
         || strsim::damerau_levenshtein(old, name) <= TYPOS_MAX.min(old.len() / 4)

@@ -19,7 +19,7 @@ const LEN_MAX: usize = 80;
 pub struct LabelLine(Label);
 
 /// Part of a table that a line names.
-pub(crate) enum Labelled<'a> {
+pub enum Labelled<'a> {
     Table,
     Column(&'a str),
     Value { column: &'a str, value: &'a str },

@@ -21,7 +21,7 @@ impl Map {
     }
 
     /// Returns the line of each table, with its key. Among patterns, the longest counts.
-    pub(crate) fn owner_lines(&self, schema: &Schema) -> Vec<Option<(&str, &OwnerLine)>> {
+    pub fn owner_lines(&self, schema: &Schema) -> Vec<Option<(&str, &OwnerLine)>> {
         let mut lines = Vec::from_iter(self.owners.iter().flatten());
         lines.sort_by_cached_key(|(name, _)| (!schema.named(name).is_empty(), name.len()));
         let mut found = vec![None; schema.tables.len()];
@@ -46,7 +46,7 @@ impl Map {
     }
 
     /// Returns the columns of which the map says that they refer to no table.
-    pub(crate) fn plain_columns(&self, schema: &Schema) -> BTreeSet<(usize, usize)> {
+    pub fn plain_columns(&self, schema: &Schema) -> BTreeSet<(usize, usize)> {
         let lines = self.link_lines(schema).into_iter();
         lines
             .filter(|(_, line)| line.to == [NO_TABLE])

@@ -11,7 +11,7 @@ use super::{
 use crate::toml_file::{OneOrMany, one_or_many};
 
 /// Target of a column, or of one of its types, that refers to no table.
-pub(crate) const NO_TABLE: &str = "none";
+pub const NO_TABLE: &str = "none";
 
 /// Treatment of a link to a row that the tenant may not get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -45,7 +45,7 @@ pub struct LinkLine {
 }
 
 impl Foreign {
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         match self {
             Self::Unlink => "unlink",
             Self::Keep => "keep",
@@ -80,7 +80,7 @@ impl LinkLine {
     }
 
     /// Returns the value of the line in TOML.
-    pub(crate) fn to_toml(&self) -> toml_edit::Value {
+    pub fn to_toml(&self) -> toml_edit::Value {
         if self.type_column.is_none() && self.foreign.is_none() {
             return short_list(&self.to);
         }
@@ -96,7 +96,7 @@ impl LinkLine {
 }
 
 /// Splits a name such as `items.shop_id+order_id`.
-pub(crate) fn columns(name: &str) -> OneOrMany<String> {
+pub(super) fn columns(name: &str) -> OneOrMany<String> {
     match name.rsplit_once('.') {
         Some((table, names)) if names.contains('+') => OneOrMany::Many(
             names

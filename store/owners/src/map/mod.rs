@@ -2,7 +2,7 @@
 
 mod check;
 mod declared;
-pub(crate) mod document;
+pub mod document;
 mod drift;
 mod labels;
 mod lines;
@@ -12,7 +12,7 @@ mod personal;
 mod places;
 mod print_personal;
 mod reference;
-pub(crate) mod seen;
+pub mod seen;
 mod summary;
 
 use std::{
@@ -27,9 +27,9 @@ use tables::schema::{Schema, Table};
 
 pub use self::declared::DeclaredReference;
 pub use self::personal::PersonalTable;
-pub(crate) use self::personal::Treatment;
+pub use self::personal::Treatment;
 pub use self::places::Places;
-pub(crate) use self::{
+pub use self::{
     drift::is_similar,
     labels::Labelled,
     links::NO_TABLE,
@@ -126,7 +126,7 @@ pub struct Map {
 
 /// Treatment of the rows of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Role {
+pub enum Role {
     Ordinary,
     Shared,
     Excluded,
@@ -134,22 +134,22 @@ pub(crate) enum Role {
 
 /// A map whose names were found in a schema.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ResolvedMap {
+pub struct ResolvedMap {
     /// Foreign keys and declared references, except for those of excluded tables.
-    pub(crate) references: Vec<Reference>,
+    pub references: Vec<Reference>,
     /// Role of each table.
-    pub(crate) roles: Vec<Role>,
+    pub roles: Vec<Role>,
     /// Messages name rows by their positions, because keys can be personal.
-    pub(crate) hides_keys: bool,
+    pub hides_keys: bool,
 }
 
 impl ResolvedMap {
-    pub(crate) fn is_ordinary(&self, table: &Table) -> bool {
+    pub fn is_ordinary(&self, table: &Table) -> bool {
         self.roles[table.index] == Role::Ordinary
     }
 
     /// Returns for each table the positions of the references that start at it.
-    pub(crate) fn by_child(&self) -> Vec<Vec<usize>> {
+    pub fn by_child(&self) -> Vec<Vec<usize>> {
         let children = self
             .references
             .iter()
@@ -158,7 +158,7 @@ impl ResolvedMap {
     }
 
     /// Returns the columns that references lead to, each with its table.
-    pub(crate) fn key_columns(&self) -> BTreeSet<(usize, usize)> {
+    pub fn key_columns(&self) -> BTreeSet<(usize, usize)> {
         let forward = self
             .references
             .iter()
@@ -242,26 +242,26 @@ impl Map {
         }
     }
 
-    pub(crate) fn document(&self) -> toml_edit::DocumentMut {
+    pub fn document(&self) -> toml_edit::DocumentMut {
         self.text
             .parse()
             .expect("the map was parsed from this text")
     }
 
     /// Returns the line with this key.
-    pub(crate) fn line(&self, table: &str) -> Option<&OwnerLine> {
+    pub fn line(&self, table: &str) -> Option<&OwnerLine> {
         self.owners.as_ref()?.get(table)
     }
 
     /// Finds the names of the map in a schema, and fails if the map does not fit it.
-    pub(crate) fn resolve(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+    pub fn resolve(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
         let resolved = self.with_roles(schema, self.roles(schema)?)?;
         self.check(schema)?;
         Ok(resolved)
     }
 
     /// Returns the references between all tables, whatever their roles. Leaves out foreign keys that it cannot follow.
-    pub(crate) fn all_references(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+    pub fn all_references(&self, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
         let role = |table: &Table| match table.is_internal || table.is_shadow {
             true => Role::Excluded,
             false => Role::Ordinary,
@@ -271,7 +271,7 @@ impl Map {
         self.with_constraints(schema, roles, constraints)
     }
 
-    pub(crate) fn with_roles(
+    pub fn with_roles(
         &self,
         schema: &Schema,
         roles: Vec<Role>,

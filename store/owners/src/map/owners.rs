@@ -92,7 +92,7 @@ impl Owner {
 }
 
 impl Missing {
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         match self {
             Self::Personal => "personal",
             Self::Operator => "operator",
@@ -122,10 +122,7 @@ impl OwnerLine {
     }
 
     /// Returns a condition for [`has_values`](super::has_values).
-    pub(crate) fn condition(
-        values: &Values,
-        table: &Table,
-    ) -> Result<Vec<(usize, String)>, Problem> {
+    pub fn condition(values: &Values, table: &Table) -> Result<Vec<(usize, String)>, Problem> {
         let mut wanted = Vec::new();
         for (name, accepted) in values {
             let column = table.column(name)?;
@@ -144,7 +141,7 @@ impl OwnerLine {
     }
 
     /// Returns the value of the line in TOML.
-    pub(crate) fn to_toml(&self) -> toml_edit::Value {
+    pub fn to_toml(&self) -> toml_edit::Value {
         if *self == self.owner.into() {
             return self.owner.word().into();
         }

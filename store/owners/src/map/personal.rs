@@ -8,38 +8,38 @@ use serde::Deserialize;
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PersonalTable {
-    pub(crate) identifiers: Vec<String>,
-    pub(crate) via: Vec<String>,
-    pub(crate) about: Vec<String>,
-    pub(crate) shared: bool,
+    pub identifiers: Vec<String>,
+    pub via: Vec<String>,
+    pub about: Vec<String>,
+    pub shared: bool,
     #[serde(rename = "names-owner")]
-    pub(crate) names_owner: bool,
+    pub names_owner: bool,
     #[serde(rename = "personal-without")]
-    pub(crate) personal_without: Option<String>,
+    pub personal_without: Option<String>,
     #[serde(rename = "personal-via")]
-    pub(crate) personal_via: Vec<String>,
-    pub(crate) verified: Option<String>,
-    pub(crate) provided: Vec<String>,
-    pub(crate) hidden: Vec<String>,
-    pub(crate) language: Option<String>,
-    pub(crate) purpose: Option<String>,
-    pub(crate) descriptions: BTreeMap<String, String>,
-    pub(crate) erase: Option<Treatment>,
-    pub(crate) overwrite: Vec<String>,
-    pub(crate) replacements: BTreeMap<String, String>,
-    pub(crate) ground: Option<String>,
-    pub(crate) until: Option<String>,
-    pub(crate) years: Option<u8>,
-    pub(crate) since: Option<String>,
+    pub personal_via: Vec<String>,
+    pub verified: Option<String>,
+    pub provided: Vec<String>,
+    pub hidden: Vec<String>,
+    pub language: Option<String>,
+    pub purpose: Option<String>,
+    pub descriptions: BTreeMap<String, String>,
+    pub erase: Option<Treatment>,
+    pub overwrite: Vec<String>,
+    pub replacements: BTreeMap<String, String>,
+    pub ground: Option<String>,
+    pub until: Option<String>,
+    pub years: Option<u8>,
+    pub since: Option<String>,
     /// `when` of the line in `[owners]`, for a stored erasure, whose map has no owners.
     #[serde(rename = "tenants-when")]
-    pub(crate) tenants_when: BTreeMap<String, Vec<String>>,
+    pub tenants_when: BTreeMap<String, Vec<String>>,
 }
 
 /// Effect of an erasure on the rows of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Treatment {
+pub enum Treatment {
     Delete,
     Overwrite,
     Keep,
@@ -47,12 +47,12 @@ pub(crate) enum Treatment {
 
 impl PersonalTable {
     /// Returns true if the table has one row for each person.
-    pub(crate) fn has_persons(&self) -> bool {
+    pub fn has_persons(&self) -> bool {
         let has_no_owner = self.about.is_empty() && self.personal_via.is_empty();
         !self.shared && self.via.is_empty() && (has_no_owner || !self.identifiers.is_empty())
     }
 
-    pub(crate) fn has_links(&self) -> bool {
+    pub fn has_links(&self) -> bool {
         !(self.via.is_empty() && self.identifiers.is_empty())
     }
 }

@@ -21,7 +21,7 @@ impl Places {
     }
 
     /// Puts the line of an entry before a problem, if the entry comes from a file.
-    pub(crate) fn locate(&self, key: &str, name: &str, problem: Problem) -> Problem {
+    pub fn locate(&self, key: &str, name: &str, problem: Problem) -> Problem {
         match self.of(key, name) {
             Some(place) => problem.at(place),
             None => problem,
@@ -31,7 +31,7 @@ impl Places {
 
 impl Map {
     /// Records the line of each entry. `text` is the TOML that the map was read from, and `file` its name.
-    pub(crate) fn record_lines(&mut self, text: &str, file: &str) {
+    pub fn record_lines(&mut self, text: &str, file: &str) {
         let Ok(document) = Document::parse(text) else {
             return;
         };

@@ -8,7 +8,7 @@ use super::{PersonalTable, Treatment};
 
 impl PersonalTable {
     /// Encodes the keys that a proposal can have.
-    pub(crate) fn to_toml(&self, name: &str) -> String {
+    pub fn to_toml(&self, name: &str) -> String {
         let mut text = format!("\n[personal.{}]\n", Key::new(name));
         if self.shared {
             text += "shared = true\n";
@@ -47,7 +47,7 @@ impl PersonalTable {
         text
     }
 
-    pub(crate) fn summary(&self) -> String {
+    pub fn summary(&self) -> String {
         if let Some(column) = &self.personal_without {
             return format!(
                 "records of tenants; without {column}, rows of persons, by {}",

@@ -15,33 +15,33 @@ pub(super) const NULL: &str = "\0";
 
 /// Reference from the rows of one table to a key of another.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Reference {
-    pub(crate) child: Key,
+pub struct Reference {
+    pub child: Key,
     /// Key in the parent table, or in each of its partitions.
-    pub(crate) parents: Vec<Key>,
-    pub(crate) path: Option<JsonPath>,
-    pub(crate) when: Vec<(usize, String)>,
+    pub parents: Vec<Key>,
+    pub path: Option<JsonPath>,
+    pub when: Vec<(usize, String)>,
     /// Values that the parents have, such as the memberships that have not ended.
     pub(crate) parent_when: Vec<(usize, String)>,
-    pub(crate) kind: ReferenceKind,
-    pub(crate) foreign: Option<Foreign>,
-    pub(crate) is_owned: bool,
+    pub kind: ReferenceKind,
+    pub foreign: Option<Foreign>,
+    pub is_owned: bool,
     /// The database declares the reference, so each key has one parent.
-    pub(crate) is_constraint: bool,
+    pub is_constraint: bool,
     /// A rule removes the values, so the copy does not need the parents.
-    pub(crate) is_cut: bool,
+    pub is_cut: bool,
     /// A row can belong to several tenants through this reference.
     pub(crate) is_joint: bool,
     /// The reference leads from a tenant column to a table that has both tenants and persons.
-    pub(crate) may_name_person: bool,
+    pub may_name_person: bool,
     /// A row with malformed JSON has no keys, and stops no round.
     pub(crate) is_lenient: bool,
     /// File and line of a declared reference.
-    pub(crate) place: Option<String>,
+    pub place: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) enum ReferenceKind {
+pub enum ReferenceKind {
     /// A foreign key, or a `[[reference]]`.
     #[default]
     Plain,
@@ -57,13 +57,13 @@ pub(crate) enum ReferenceKind {
 
 /// Columns of a table.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Key {
-    pub(crate) table: usize,
-    pub(crate) columns: Vec<usize>,
+pub struct Key {
+    pub table: usize,
+    pub columns: Vec<usize>,
 }
 
 impl Reference {
-    pub(crate) fn new(child: Key, parents: Vec<Key>) -> Self {
+    pub fn new(child: Key, parents: Vec<Key>) -> Self {
         Self {
             child,
             parents,
@@ -172,7 +172,7 @@ impl Reference {
     }
 
     /// Returns the end whose types decide which values are equal.
-    pub(crate) fn key(&self) -> &Key {
+    pub fn key(&self) -> &Key {
         if self.kind == ReferenceKind::Part {
             &self.child
         } else {
@@ -181,7 +181,7 @@ impl Reference {
     }
 
     /// Returns the positions of the child and of all parents.
-    pub(crate) fn tables(&self) -> impl Iterator<Item = usize> {
+    pub fn tables(&self) -> impl Iterator<Item = usize> {
         self.parents
             .iter()
             .chain([&self.child])
@@ -189,7 +189,7 @@ impl Reference {
     }
 
     /// Returns the part of the key that is a period. A child refers to all parents whose periods overlap its own.
-    pub(crate) fn period(&self, schema: &Schema) -> Option<usize> {
+    pub fn period(&self, schema: &Schema) -> Option<usize> {
         let Key { table, columns } = &self.parents[0];
         let is_same = |key: &&Vec<usize>| {
             key.len() == columns.len() && key.iter().all(|own| columns.contains(own))
@@ -203,18 +203,18 @@ impl Reference {
     }
 
     /// Returns true if a column of the child is the period, which does not name the parent.
-    pub(crate) fn is_period(&self, schema: &Schema, column: usize) -> bool {
+    pub fn is_period(&self, schema: &Schema, column: usize) -> bool {
         self.period(schema)
             .is_some_and(|part| self.child.columns[part] == column)
     }
 
     /// Returns true for a reference that every row has in whole columns, like a foreign key.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub fn is_plain(&self) -> bool {
         self.path.is_none() && self.when.is_empty()
     }
 
     /// Returns a text such as `orders.user_id -> users`.
-    pub(crate) fn label(&self, schema: &Schema) -> String {
+    pub fn label(&self, schema: &Schema) -> String {
         let table = &schema.tables[self.child.table];
         let names: Vec<&str> = self
             .child
@@ -236,7 +236,7 @@ impl Reference {
     }
 
     /// Does the same as [`has_values`] for a row of which `read` returns the type and the value of a column.
-    pub(crate) fn accepts<'a, E>(
+    pub fn accepts<'a, E>(
         wanted: &[(usize, String)],
         read: impl Fn(usize) -> Result<(&'a Type, Option<Value<'a>>), E>,
     ) -> Result<bool, E> {
@@ -254,7 +254,7 @@ impl Reference {
     }
 
     /// Returns the keys that a row has at the path of this reference.
-    pub(crate) fn keys_in_json(
+    pub fn keys_in_json(
         &self,
         row: Row<'_>,
         path: &JsonPath,
@@ -283,7 +283,7 @@ impl Reference {
 }
 
 /// Returns true if a row has one of the wanted values in each column. The entries of a column follow each other.
-pub(crate) fn has_values(row: Row<'_>, wanted: &[(usize, String)]) -> Result<bool, PrivacyError> {
+pub fn has_values(row: Row<'_>, wanted: &[(usize, String)]) -> Result<bool, PrivacyError> {
     Reference::accepts(wanted, |column| {
         Ok((&row.table.columns[column].domain, row.value(column)?))
     })

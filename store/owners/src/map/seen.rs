@@ -8,7 +8,7 @@ use toml_edit::{Decor, DocumentMut, Item, Key, Value};
 
 use super::{Map, document::section};
 
-pub(crate) const HEADER: &str = "\n# What you have seen. Anything else waits until `souverain plan accept` or a new draft adds it here.\n";
+pub const HEADER: &str = "\n# What you have seen. Anything else waits until `souverain plan accept` or a new draft adds it here.\n";
 /// Stands between the type of a column and the table that its foreign key leads to.
 const ARROW: &str = " -> ";
 
@@ -71,7 +71,7 @@ impl Seen {
     }
 
     /// Replaces the list at the end of a map. The lines that stay keep their comments.
-    pub(crate) fn write(&self, map: &mut DocumentMut) {
+    pub fn write(&self, map: &mut DocumentMut) {
         let earlier = map.remove("seen");
         let is_first = earlier.is_none();
         map.extend(earlier.map(|item| ("seen", item)));
@@ -105,7 +105,7 @@ impl Seen {
 }
 
 /// Returns the entry of each column of a table. A generated column has no data of its own, and no entry.
-pub(crate) fn entries(table: &Table) -> Vec<String> {
+pub fn entries(table: &Table) -> Vec<String> {
     let columns = 0..table.columns.len();
     columns
         .filter(|&column| !table.columns[column].is_rowid)
@@ -113,7 +113,7 @@ pub(crate) fn entries(table: &Table) -> Vec<String> {
         .collect()
 }
 
-pub(crate) fn entry(table: &Table, column: usize) -> String {
+pub fn entry(table: &Table, column: usize) -> String {
     let own = &table.columns[column];
     let mut keys = table.description.keys.foreign.iter();
     let parent = keys.find(|key| key.columns.contains(&own.name)).map(|key| {
@@ -126,7 +126,7 @@ pub(crate) fn entry(table: &Table, column: usize) -> String {
 }
 
 /// Returns the name and the type in an entry. One that was written by hand needs no type.
-pub(crate) fn parts(entry: &str) -> (&str, &str) {
+pub fn parts(entry: &str) -> (&str, &str) {
     let (name, rest) = entry.rsplit_once(": ").unwrap_or((entry, ""));
     (name, rest.split(ARROW).next().unwrap_or(rest))
 }

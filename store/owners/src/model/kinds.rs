@@ -64,7 +64,7 @@ pub(super) fn of_tables(index: &Index<'_>, map: &Map) -> Vec<Option<Reasoned<Tab
 }
 
 /// Returns true if the name of a table suggests a list that all tenants use, such as countries.
-pub(crate) fn is_lookup(table: &Table) -> bool {
+pub fn is_lookup(table: &Table) -> bool {
     words(short_name(table)).iter().any(|word| {
         let word = super::names::singular(word);
         LOOKUPS

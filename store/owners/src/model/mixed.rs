@@ -18,9 +18,9 @@ use crate::{PrivacyError, detect::column_name::has_word, input::Input};
 /// Table in which the rows with one value in a column are organisations, and the others persons.
 #[derive(Debug)]
 pub(crate) struct Mixed {
-    pub(crate) key: ColumnId,
-    pub(crate) column: usize,
-    pub(crate) value: String,
+    pub key: ColumnId,
+    pub column: usize,
+    pub value: String,
 }
 
 /// Two columns of one table that may say who is a member of which organisation.

@@ -9,12 +9,12 @@ mod guess;
 mod index;
 mod kinds;
 mod mixed;
-pub(crate) mod names;
+pub mod names;
 mod polymorphic;
-pub(crate) mod purposes;
-pub(crate) mod secret_texts;
-pub(crate) mod secrets;
-pub(crate) mod values;
+pub mod purposes;
+pub mod secret_texts;
+pub mod secrets;
+pub mod values;
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use tables::{
     values::Purpose,
 };
 
-pub(crate) use self::kinds::is_lookup;
+pub use self::kinds::is_lookup;
 use self::{
     conventions::{TableConvention, is_listed},
     index::Index,
@@ -42,7 +42,7 @@ type ColumnId = (usize, usize);
 /// Content of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum TableKind {
+pub enum TableKind {
     /// State that is the same for everybody and must not change, such as migrations.
     Framework,
     /// Sessions, caches or queues, with secrets of many persons.
@@ -55,7 +55,7 @@ pub(crate) enum TableKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SecretKind {
+pub enum SecretKind {
     /// The hash of a password.
     Password,
     Other,
@@ -63,54 +63,54 @@ pub(crate) enum SecretKind {
 
 /// Conclusion with its reason, which contains no value of a person.
 #[derive(Clone, Debug)]
-pub(crate) struct Reasoned<T> {
-    pub(crate) value: T,
-    pub(crate) reason: String,
+pub struct Reasoned<T> {
+    pub value: T,
+    pub reason: String,
 }
 
 /// Clear reference that neither a constraint nor the map declares. Positions are those of first partitions.
 #[derive(Clone, Debug)]
-pub(crate) struct Guess {
-    pub(crate) reference: DeclaredReference,
-    pub(crate) child: ColumnId,
-    pub(crate) parent: usize,
-    pub(crate) reason: String,
+pub struct Guess {
+    pub reference: DeclaredReference,
+    pub child: ColumnId,
+    pub parent: usize,
+    pub reason: String,
 }
 
 /// Column that looks like a reference, but has no clear parent.
 #[derive(Clone, Debug)]
-pub(crate) struct Open {
-    pub(crate) table: usize,
-    pub(crate) column: usize,
-    pub(crate) reason: String,
+pub struct Open {
+    pub table: usize,
+    pub column: usize,
+    pub reason: String,
     /// Tables that could be the parent.
-    pub(crate) candidates: Vec<usize>,
+    pub candidates: Vec<usize>,
     /// The column is the key of a polymorphic pair that no row uses yet.
-    pub(crate) is_unused: bool,
+    pub is_unused: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Model<'a> {
+pub struct Model<'a> {
     index: Index<'a>,
     /// Kind of each table, at the position of its first partition.
     kinds: Vec<Option<Reasoned<TableKind>>>,
     /// Columns that the map calls secret or not secret.
     declared_secrets: BTreeMap<ColumnId, bool>,
     /// Column with the type, for the key of each polymorphic pair.
-    pub(crate) pairs: BTreeMap<ColumnId, usize>,
+    pub pairs: BTreeMap<ColumnId, usize>,
     tenant: Option<Reasoned<String>>,
-    pub(crate) guesses: Vec<Guess>,
-    pub(crate) open: Vec<Open>,
+    pub guesses: Vec<Guess>,
+    pub open: Vec<Open>,
 }
 
 impl<'a> Model<'a> {
     /// Reads no rows, so polymorphic pairs stay open.
-    pub(crate) fn new(schema: &'a Schema, map: &Map) -> Result<Self, PrivacyError> {
+    pub fn new(schema: &'a Schema, map: &Map) -> Result<Self, PrivacyError> {
         Self::build(None, schema, map)
     }
 
     /// Also reads the types of polymorphic pairs.
-    pub(crate) fn read(
+    pub fn read(
         input: &mut Input<'_>,
         schema: &'a Schema,
         map: &Map,
@@ -154,12 +154,12 @@ impl<'a> Model<'a> {
         Ok(model)
     }
 
-    pub(crate) fn kind(&self, table: &Table) -> Option<Reasoned<TableKind>> {
+    pub fn kind(&self, table: &Table) -> Option<Reasoned<TableKind>> {
         self.kinds[self.index.first(table).index].clone()
     }
 
     /// Returns the open columns that may refer to a person.
-    pub(crate) fn open_to_persons(&self) -> impl Iterator<Item = &Open> {
+    pub fn open_to_persons(&self) -> impl Iterator<Item = &Open> {
         let is_person =
             |&table: &usize| self.is(&self.index.schema.tables[table], TableKind::Persons);
         (self.open.iter())
@@ -167,17 +167,17 @@ impl<'a> Model<'a> {
     }
 
     /// Returns the first partition of each table.
-    pub(crate) fn tables(&self) -> impl Iterator<Item = &'a Table> {
+    pub fn tables(&self) -> impl Iterator<Item = &'a Table> {
         self.index.tables.iter().copied()
     }
 
     /// Returns the partition that stands for a whole table.
-    pub(crate) fn first(&self, table: &Table) -> &'a Table {
+    pub fn first(&self, table: &Table) -> &'a Table {
         self.index.first(table)
     }
 
     /// Returns the columns with an e-mail address of the row's own person.
-    pub(crate) fn identifiers(&self, table: &Table) -> Vec<String> {
+    pub fn identifiers(&self, table: &Table) -> Vec<String> {
         let by_name = names::emails(table);
         names::column_names(table, |column| {
             by_name.contains(&table.columns[column].name)
@@ -186,12 +186,12 @@ impl<'a> Model<'a> {
     }
 
     /// Returns true if a convention says that the person in a column only worked on the row.
-    pub(crate) fn is_worked_on(&self, table: &Table, column: usize) -> bool {
+    pub fn is_worked_on(&self, table: &Table, column: usize) -> bool {
         (self.convention(table, column, |known| &known.worked_on)).is_some()
     }
 
     /// Returns true if a convention says that a column names something outside the database.
-    pub(crate) fn is_external(&self, table: &Table, column: usize) -> bool {
+    pub fn is_external(&self, table: &Table, column: usize) -> bool {
         (self.convention(table, column, |known| &known.not_references)).is_some()
     }
 
@@ -206,17 +206,17 @@ impl<'a> Model<'a> {
         has_name && !self.is_external(table, column)
     }
 
-    pub(crate) fn is(&self, table: &Table, kind: TableKind) -> bool {
+    pub fn is(&self, table: &Table, kind: TableKind) -> bool {
         let own = self.kinds[self.index.first(table).index].as_ref();
         own.is_some_and(|own| own.value == kind)
     }
 
     /// Returns the column that names the tenants, as `--tenant` takes it.
-    pub(crate) fn tenant(&self) -> Option<Reasoned<String>> {
+    pub fn tenant(&self) -> Option<Reasoned<String>> {
         self.tenant.clone()
     }
 
-    pub(crate) fn secret(&self, table: &Table, column: usize) -> Option<Reasoned<SecretKind>> {
+    pub fn secret(&self, table: &Table, column: usize) -> Option<Reasoned<SecretKind>> {
         let by_name = secrets::of_column(table, column);
         let listed = |list| self.convention(table, column, list);
         let (value, reason) = match self.declared_secrets.get(&(table.index, column)) {
@@ -238,7 +238,7 @@ impl<'a> Model<'a> {
     }
 
     /// Returns the reason why the application breaks if the values of a column change.
-    pub(crate) fn structure(&self, table: &Table, column: usize) -> Option<String> {
+    pub fn structure(&self, table: &Table, column: usize) -> Option<String> {
         let (first, position) = self.index.first_column(table, column)?;
         if self.secret(table, column).is_some() {
             None

@@ -2,26 +2,26 @@
 
 use tables::{schema::Table, values::TypeKind};
 
-pub(crate) use crate::detect::column_name::{singular, words};
+pub use crate::detect::column_name::{singular, words};
 use crate::detect::{
     column::{Category, classify},
     column_name::{has_word, words_of},
 };
 
 /// Words, in the singular, for tables with one row for each person.
-pub(crate) const PERSONS: &str = "user customer person member employee client contact patient student subscriber candidate \
+pub const PERSONS: &str = "user customer person member employee client contact patient student subscriber candidate \
                        utilisateur personne membre salarie kunde kunden benutzer usuario cliente";
 /// Words for the persons who run a service.
 pub(super) const STAFF: &str =
     "admin administrator operator staff backoffice support agent moderator superuser";
 /// Words for tables of groups, which have e-mail addresses too.
-pub(crate) const GROUPS: &str = "company organization organisation org tenant team shop store workspace supplier vendor \
+pub const GROUPS: &str = "company organization organisation org tenant team shop store workspace supplier vendor \
                       clinic school agency business merchant entreprise societe mandant";
 /// Words in the names of references to the person whose row it is.
-pub(crate) const OWNERS: &str = "author owner sender from buyer holder auteur";
-pub(crate) const RECIPIENTS: &str = "recipient receiver to destinataire";
+pub const OWNERS: &str = "author owner sender from buyer holder auteur";
+pub const RECIPIENTS: &str = "recipient receiver to destinataire";
 /// Words in the names of references to a person who only worked on the row.
-pub(crate) const HELPERS: &str = "by assigned assignee reviewer approver manager last";
+pub const HELPERS: &str = "by assigned assignee reviewer approver manager last";
 /// Last words in the names of columns that refer to a person, with or without `_id`.
 const ROLES: &str = "author owner sender recipient receiver buyer seller creator actor assignee reviewer approver manager \
                      inviter invitee requester reporter moderator by auteur destinataire";
@@ -59,24 +59,24 @@ pub(crate) fn abbreviates(word: &str, stems: &[String]) -> bool {
     is_contraction || last.starts_with(word) || last.ends_with(word) || first == word
 }
 
-pub(crate) fn short_name(table: &Table) -> &str {
+pub fn short_name(table: &Table) -> &str {
     table.name().rsplit('.').next().unwrap_or_default()
 }
 
 /// Returns the schema of a table, or an empty text for `public`.
-pub(crate) fn namespace(table: &Table) -> &str {
+pub fn namespace(table: &Table) -> &str {
     table.name().rsplit_once('.').map_or("", |(start, _)| start)
 }
 
 /// Returns true if the last word of a table's name is in a list.
-pub(crate) fn is_named(table: &Table, list: &str) -> bool {
+pub fn is_named(table: &Table, list: &str) -> bool {
     words(short_name(table))
         .last()
         .is_some_and(|word| has_word(list, &singular(word)))
 }
 
 /// Returns true for a column such as `user_id`, `author` or `created_by`.
-pub(crate) fn names_person(table: &Table, column: usize) -> bool {
+pub fn names_person(table: &Table, column: usize) -> bool {
     let column = &table.columns[column];
     let words = words(&column.name);
     let is_key = words.last().is_some_and(|last| has_word(KEY_ENDINGS, last));
@@ -87,13 +87,13 @@ pub(crate) fn names_person(table: &Table, column: usize) -> bool {
     (has_word(PERSONS, noun) || has_word(ROLES, noun)) && super::guess::can_be_key(&column.domain)
 }
 
-pub(crate) fn category(table: &Table, column: usize) -> Category {
+pub fn category(table: &Table, column: usize) -> Category {
     let column = &table.columns[column];
     classify(&column.name, &column.domain, &[]).0
 }
 
 /// Returns true for a column such as a street. Products have names and descriptions too.
-pub(crate) fn describes_person(table: &Table, column: usize) -> bool {
+pub fn describes_person(table: &Table, column: usize) -> bool {
     let category = category(table, column);
     category.is_identifier()
         && !matches!(
@@ -102,7 +102,7 @@ pub(crate) fn describes_person(table: &Table, column: usize) -> bool {
         )
 }
 
-pub(crate) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> Vec<String> {
+pub fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> Vec<String> {
     let wanted = (0..table.columns.len()).filter(|&column| is_wanted(column));
     wanted
         .map(|column| table.columns[column].name.clone())
@@ -110,7 +110,7 @@ pub(crate) fn column_names(table: &Table, is_wanted: impl Fn(usize) -> bool) -> 
 }
 
 /// Returns the columns with an e-mail address of the row's own person. That in `manager_email` is somebody else's.
-pub(crate) fn emails(table: &Table) -> Vec<String> {
+pub fn emails(table: &Table) -> Vec<String> {
     // The sender of a campaign is an address of the service.
     if is_named(
         table,

@@ -139,11 +139,11 @@ pub(crate) fn stems(name: &str) -> Vec<String> {
     words(name).iter().map(|word| singular(word)).collect()
 }
 
-pub(crate) fn has_any(name: &str, list: &[&str]) -> bool {
+pub fn has_any(name: &str, list: &[&str]) -> bool {
     words(name).iter().any(|word| is_in(word, list))
 }
 
-pub(crate) fn ends_with(name: &str, list: &[&str]) -> bool {
+pub fn ends_with(name: &str, list: &[&str]) -> bool {
     words(name).last().is_some_and(|word| is_in(word, list))
 }
 
@@ -191,7 +191,7 @@ pub(crate) fn may_open_service(table: &Table, column: usize) -> bool {
         || ends_with(short_name(table), &["key", "factor"])
 }
 
-pub(crate) fn is_private(table: &Table) -> bool {
+pub fn is_private(table: &Table) -> bool {
     ends_with(short_name(table), PRIVATE) || has_any(short_name(table), &["private", "personal"])
 }
 
@@ -206,7 +206,7 @@ pub(crate) fn is_code_list(table: &Table) -> bool {
     ends_with(short_name(table), CODE_LISTS)
 }
 
-pub(crate) fn is_part(table: &Table) -> bool {
+pub fn is_part(table: &Table) -> bool {
     ends_with(short_name(table), PARTS)
 }
 
@@ -230,12 +230,12 @@ pub(crate) fn is_annotation(table: &Table) -> bool {
     ) || is_private(table)
 }
 
-pub(crate) fn is_log(table: &Table) -> bool {
+pub fn is_log(table: &Table) -> bool {
     ends_with(short_name(table), LOGS) || has_any(short_name(table), &["log", "audit"])
 }
 
 /// Returns true for a column such as `order_id` or `created_by`, or with UUIDs, that is not the key of its own row.
-pub(crate) fn looks_like_key(table: &Table, column: usize) -> bool {
+pub fn looks_like_key(table: &Table, column: usize) -> bool {
     let own = &table.columns[column];
     let words = words(&own.name);
     let has_ending = words

@@ -10,7 +10,7 @@ use super::{
     SecretKind,
     names::{is_named, short_name, words},
 };
-pub(crate) use crate::detect::secret_names::is_secret_member;
+pub use crate::detect::secret_names::is_secret_member;
 use crate::{
     detect::{
         column_name::has_word,
@@ -33,7 +33,7 @@ const GRANTS: &str =
 const BEARERS: &str = "card coupon referral share link grant license licence";
 
 /// Returns true for a column such as `invitations.code`. It is a secret if its values are random, which only they can show.
-pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
+pub fn may_grant_access(table: &Table, column: usize) -> bool {
     let (own, domain) = (
         words(&table.columns[column].name),
         &table.columns[column].domain,
@@ -51,7 +51,7 @@ pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
 }
 
 /// Removes the secrets from JSON. Returns `None` if the text is not JSON, or has no secret.
-pub(crate) fn without_secrets(text: &str) -> Option<String> {
+pub fn without_secrets(text: &str) -> Option<String> {
     let text = text.trim_start();
     let mut json = Json::parse(text).filter(|_| text.starts_with(['{', '[', '"']))?;
     remove_secrets(&mut json).then(|| json.to_text())

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Hash of NULL, and of an empty text.
-pub(crate) const NULL: u64 = 0;
+pub const NULL: u64 = 0;
 
 /// Number of the first rows of which all possible keys are read.
 const SAMPLE_LEN: u64 = 2000;
@@ -33,7 +33,7 @@ const TYPES_MAX: usize = 2000;
 
 /// Memory holds 8 bytes for each key. All partitions of a table count as the first.
 #[derive(Default)]
-pub(crate) struct Values {
+pub struct Values {
     lens: HashMap<usize, usize>,
     /// A column that is not likely to hold keys has only the first rows.
     columns: BTreeMap<ColumnId, Vec<u64>>,
@@ -41,7 +41,7 @@ pub(crate) struct Values {
     distinct: BTreeSet<ColumnId>,
 }
 
-pub(crate) fn hash(domain: &Type, text: &str) -> u64 {
+pub fn hash(domain: &Type, text: &str) -> u64 {
     let text = domain.canonical(text.trim_end());
     if text.is_empty() {
         NULL
@@ -53,12 +53,12 @@ pub(crate) fn hash(domain: &Type, text: &str) -> u64 {
 }
 
 /// Returns true for the hash of NULL, or of a value that stands for it.
-pub(crate) fn is_blank(value: u64) -> bool {
+pub fn is_blank(value: u64) -> bool {
     value == NULL || NO_ROW.iter().any(|text| xxh3_64(text.as_bytes()) == value)
 }
 
 /// Returns the texts of a column with types, by their hashes.
-pub(crate) fn texts(
+pub fn texts(
     input: &mut Input<'_>,
     schema: &Schema,
     (table, column): ColumnId,
@@ -98,7 +98,7 @@ impl Values {
     }
 
     /// Reads all rows of the `wanted` columns and of those with values such as UUIDs, and the first rows of the others.
-    pub(crate) fn read(
+    pub fn read(
         input: &mut Input<'_>,
         model: &Model<'_>,
         tables: &[&Table],
@@ -181,7 +181,7 @@ impl Values {
     }
 
     /// Replaces a value of a column with NULL. Returns true if a row had it.
-    pub(crate) fn forget(&mut self, column: ColumnId, value: u64) -> bool {
+    pub fn forget(&mut self, column: ColumnId, value: u64) -> bool {
         let mut was_there = false;
         for own in self
             .columns
@@ -196,23 +196,23 @@ impl Values {
         was_there
     }
 
-    pub(crate) fn len(&self, table: usize) -> usize {
+    pub fn len(&self, table: usize) -> usize {
         self.lens.get(&table).copied().unwrap_or_default()
     }
 
-    pub(crate) fn of(&self, column: ColumnId) -> &[u64] {
+    pub fn of(&self, column: ColumnId) -> &[u64] {
         self.columns.get(&column).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the different values of a column that can name a row.
-    pub(crate) fn set(&self, column: ColumnId) -> HashSet<u64> {
+    pub fn set(&self, column: ColumnId) -> HashSet<u64> {
         let mut set: HashSet<u64> = self.of(column).iter().copied().collect();
         set.retain(|value| !is_blank(*value));
         set
     }
 
     /// Returns the hash of a key in each row, or [`NULL`] if a part of it is NULL.
-    pub(crate) fn keys(&self, table: usize, columns: &[usize]) -> Vec<u64> {
+    pub fn keys(&self, table: usize, columns: &[usize]) -> Vec<u64> {
         let mut keys = self.of((table, columns[0])).to_vec();
         for &column in &columns[1..] {
             let join = |(&key, &part): (&u64, &u64)| {
@@ -232,7 +232,7 @@ impl Values {
     }
 
     /// Returns the keys to which columns without a reference lead by values such as UUIDs. A column can have several.
-    pub(crate) fn matches(
+    pub fn matches(
         &self,
         model: &Model<'_>,
         has_reference: impl Fn(ColumnId) -> bool,
@@ -309,7 +309,7 @@ impl Values {
 
 impl Model<'_> {
     /// Adds a guess for each column that has values such as UUIDs in common with a key.
-    pub(crate) fn guess_by_values(
+    pub fn guess_by_values(
         &mut self,
         input: &mut Input<'_>,
         is_read: impl Fn(&Table) -> bool,

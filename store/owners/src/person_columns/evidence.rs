@@ -72,7 +72,7 @@ const NAMES: [(Meaning, &str); 13] = [
 
 /// Returns the identity columns, and those with names, addresses, secrets, and times of creation. A city or a role proves nothing,
 /// even if only one row has it.
-pub(crate) fn columns(table: &Table, identifiers: &[usize]) -> Vec<usize> {
+pub fn columns(table: &Table, identifiers: &[usize]) -> Vec<usize> {
     (0..table.columns.len())
         .filter(|position| identifiers.contains(position) || is_telling(&table.columns[*position]))
         .collect()

@@ -1,6 +1,6 @@
 //! Finds the columns of a delivery by which a later erasure can recognise a person.
 
-pub(crate) mod evidence;
+pub mod evidence;
 
 use std::collections::BTreeSet;
 
@@ -32,20 +32,20 @@ pub trait PersonRows {
 
 /// Table as a delivery had it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shape {
-    pub(crate) table: String,
-    pub(crate) key: Vec<String>,
-    pub(crate) identifiers: Vec<String>,
+pub struct Shape {
+    pub table: String,
+    pub key: Vec<String>,
+    pub identifiers: Vec<String>,
     /// Names of the columns that refer to other rows, with their positions, which a rename keeps.
     #[serde(default)]
-    pub(crate) referring: BTreeSet<(usize, String)>,
-    pub(crate) has_persons: bool,
-    pub(crate) is_key_reused: bool,
+    pub referring: BTreeSet<(usize, String)>,
+    pub has_persons: bool,
+    pub is_key_reused: bool,
 }
 
 /// Meaning of a value. Notes store the numbers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub enum Kind {
     WholeName = 4,
     PartOfName = 6,
     /// A date of birth, or a time of creation.
@@ -54,18 +54,18 @@ pub(crate) enum Kind {
 }
 
 /// Columns by which an erasure can recognise the persons in a table.
-pub(crate) struct PersonColumns {
-    pub(crate) table: usize,
-    pub(crate) shape: Shape,
-    pub(crate) shape_id: u32,
-    pub(crate) identifiers: Vec<usize>,
+pub struct PersonColumns {
+    pub table: usize,
+    pub shape: Shape,
+    pub shape_id: u32,
+    pub identifiers: Vec<usize>,
     /// `None` if rows only mention persons, as orders do.
-    pub(crate) values: Option<Vec<(Kind, usize)>>,
+    pub values: Option<Vec<(Kind, usize)>>,
 }
 
 impl PersonColumns {
     /// Asks the names of the schema too, because the map for erasures can come after the deliveries.
-    pub(crate) fn all(schema: &Schema, model: &Model<'_>, map: &Map) -> Vec<Self> {
+    pub fn all(schema: &Schema, model: &Model<'_>, map: &Map) -> Vec<Self> {
         let mut rules = vec![None; schema.tables.len()];
         for (name, rule) in &map.personal {
             for table in schema.matching(name) {
@@ -130,7 +130,7 @@ impl PersonColumns {
 }
 
 impl Kind {
-    pub(crate) fn decode(byte: u8) -> Option<Self> {
+    pub fn decode(byte: u8) -> Option<Self> {
         [Self::WholeName, Self::PartOfName, Self::Fixed, Self::Other]
             .into_iter()
             .find(|&kind| kind as u8 == byte)
@@ -150,7 +150,7 @@ impl Kind {
 }
 
 /// Returns true if the engine gives the key of a deleted row to the next one, as SQLite does by default.
-pub(crate) fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
+pub fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
     let domain = &table.columns[key].domain;
     !schema.syntax.features().is_strict
         && domain.is_number()
@@ -160,7 +160,7 @@ pub(crate) fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool 
 }
 
 /// Returns the references between all tables. The tables that no tenant gets can have personal data too.
-pub(crate) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
+pub fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
     let mut links = map.with_roles(schema, map.all_references(schema)?.roles)?;
     // A line of `[links]` gives a row to no tenant, but `via` can give it to a person.
     for reference in links
@@ -183,7 +183,7 @@ pub(crate) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, 
     Ok(links)
 }
 
-pub(crate) fn referring_columns(links: &ResolvedMap) -> BTreeSet<(usize, usize)> {
+pub fn referring_columns(links: &ResolvedMap) -> BTreeSet<(usize, usize)> {
     let keys = links.references.iter().map(|reference| &reference.child);
     keys.flat_map(|key| key.columns.iter().map(|&column| (key.table, column)))
         .collect()

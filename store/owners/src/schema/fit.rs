@@ -8,7 +8,7 @@ use tables::{
 use crate::json::Json;
 
 /// Returns the reason why the column refuses a value, without the value.
-pub(crate) fn refusal(domain: &Type, value: Option<&Value<'_>>) -> Option<String> {
+pub fn refusal(domain: &Type, value: Option<&Value<'_>>) -> Option<String> {
     let Some(Value { text, kind }) = value else {
         return domain
             .is_required
@@ -84,7 +84,7 @@ pub(crate) fn refusal(domain: &Type, value: Option<&Value<'_>>) -> Option<String
 }
 
 /// Returns the kind that the rows of an engine with [`Type::details`] need for a new value.
-pub(crate) fn kind_of(domain: &Type, text: &str) -> ValueKind {
+pub fn kind_of(domain: &Type, text: &str) -> ValueKind {
     match domain.kind {
         TypeKind::Binary | TypeKind::Other if text.starts_with("\\x") => ValueKind::Binary,
         _ if domain.is_number() || domain.kind == TypeKind::Boolean => ValueKind::Number,
@@ -93,7 +93,7 @@ pub(crate) fn kind_of(domain: &Type, text: &str) -> ValueKind {
 }
 
 /// Returns true if a text begins like `2026-01-31`.
-pub(crate) fn starts_with_date(text: &str) -> bool {
+pub fn starts_with_date(text: &str) -> bool {
     let fits = |(byte, pattern): (u8, u8)| {
         if pattern == b'0' {
             byte.is_ascii_digit()

@@ -4,12 +4,12 @@ mod fit;
 pub mod hstore;
 mod period;
 
-pub(crate) use fit::{kind_of, refusal, starts_with_date};
+pub use fit::{kind_of, refusal, starts_with_date};
 pub use period::Timeline;
 pub use tables::rows::Array;
 
 /// Returns for each of `count` tables the positions of the items that concern it. Each item lists its tables.
-pub(crate) fn by_table(
+pub fn by_table(
     count: usize,
     items: impl Iterator<Item = impl IntoIterator<Item = usize>>,
 ) -> Vec<Vec<usize>> {

@@ -179,7 +179,7 @@ impl<'a> WrittenDate<'a> {
         fits.then(|| Date::new(year, month.number as i8, day.number as i8).ok())?
     }
 
-    pub(crate) fn has_century(&self) -> bool {
+    pub fn has_century(&self) -> bool {
         self.parts.iter().any(Part::is_full_year)
     }
 
@@ -201,7 +201,7 @@ impl<'a> WrittenDate<'a> {
         &self.text[self.parts[position].span.end..self.parts[position + 1].span.start]
     }
 
-    pub(crate) fn time(&self) -> &'a str {
+    pub fn time(&self) -> &'a str {
         &self.text[self.parts[2].span.end..]
     }
 

@@ -106,17 +106,17 @@ impl DateStyle {
     }
 
     /// Returns true if the integers count days, as in a spreadsheet. As Unix times, all would be on 1 January 1970.
-    pub(crate) fn counts_days(&self) -> bool {
+    pub fn counts_days(&self) -> bool {
         self.integers & !ZERO == SERIAL
     }
 
     /// Returns false if most integers look like days or years. Hardly any Unix time does.
-    pub(crate) fn has_unix_times(&self) -> bool {
+    pub fn has_unix_times(&self) -> bool {
         self.calendar_lead <= 0
     }
 
     /// Explains why an integer has no meaning in a column without Unix times.
-    pub(crate) fn unread_integer(&self) -> Problem {
+    pub fn unread_integer(&self) -> Problem {
         match self.given {
             Some(_) => self.misfit(),
             None => Problem::new(
@@ -179,7 +179,7 @@ impl DateStyle {
         }
     }
 
-    pub(crate) fn not_a_date() -> Problem {
+    pub fn not_a_date() -> Problem {
         Problem::new(
             "the value is not a date such as 2026-01-31, 31/01/2026 or 31 January 2026",
             "correct the row, or use the rule `replace` or `null`",

@@ -6,7 +6,7 @@ use unicode_normalization::{UnicodeNormalization, char::decompose_compatible, is
 
 /// Ways to write a letter that is not in ASCII.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Accents {
+pub enum Accents {
     /// `Müller` is `muller`, and `Weiß` is `weiss`.
     Dropped,
     /// `Müller` is `müller`.
@@ -16,7 +16,7 @@ pub(crate) enum Accents {
 }
 
 /// Returns a text in lower case, without accents, ligatures and typographic punctuation.
-pub(crate) fn fold(text: &str) -> String {
+pub fn fold(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
@@ -32,7 +32,7 @@ pub(crate) fn fold(text: &str) -> String {
 }
 
 /// Passes the letters that stand for a composed letter to `emit`, in lower case.
-pub(crate) fn fold_letter(letter: char, accents: Accents, mut emit: impl FnMut(char)) {
+pub fn fold_letter(letter: char, accents: Accents, mut emit: impl FnMut(char)) {
     for lower in letter.to_lowercase() {
         if accents == Accents::Kept || !is_foldable(lower) {
             emit(lower);
@@ -51,17 +51,17 @@ pub(crate) fn fold_letter(letter: char, accents: Accents, mut emit: impl FnMut(c
 }
 
 /// Returns true for the characters of scripts in which people leave out accents. In others, a mark makes another letter.
-pub(crate) fn is_foldable(c: char) -> bool {
+pub fn is_foldable(c: char) -> bool {
     matches!(c, '\u{80}'..='\u{3ff}' | 'ё' | 'Ё' | '\u{1e00}'..='\u{1fff}' | 'ﬀ'..='ﬆ' | '０'..='ｚ')
 }
 
 /// Returns true for an accent that is a character of its own.
-pub(crate) fn is_accent(c: char) -> bool {
+pub fn is_accent(c: char) -> bool {
     matches!(c, '\u{300}'..='\u{36f}')
 }
 
 /// Returns the two letters that can replace a German or Nordic one.
-pub(crate) fn expansion(letter: char) -> Option<&'static str> {
+pub fn expansion(letter: char) -> Option<&'static str> {
     Some(match letter {
         'ä' | 'Ä' => "ae",
         'ö' | 'Ö' | 'ø' | 'Ø' => "oe",
@@ -89,7 +89,7 @@ fn base_letters(lower: char) -> Option<&'static str> {
 }
 
 /// Returns the space, the hyphen or the apostrophe that a typographic character stands for.
-pub(crate) fn ascii_punctuation(c: char) -> Option<char> {
+pub fn ascii_punctuation(c: char) -> Option<char> {
     match c {
         '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' => Some(' '),
         '\u{2010}'..='\u{2013}' | '\u{2212}' => Some('-'),
@@ -99,12 +99,12 @@ pub(crate) fn ascii_punctuation(c: char) -> Option<char> {
 }
 
 /// Returns a character as a typewriter has it.
-pub(crate) fn typed(c: char) -> char {
+pub fn typed(c: char) -> char {
     ascii_punctuation(c).unwrap_or(c)
 }
 
 /// Joins letters with accents that are characters of their own.
-pub(crate) fn composed(text: &str) -> Cow<'_, str> {
+pub fn composed(text: &str) -> Cow<'_, str> {
     if text.is_ascii() || is_nfc(text) {
         text.into()
     } else {
@@ -113,7 +113,7 @@ pub(crate) fn composed(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns a text, and its composed and decomposed forms if they differ. Unicode defines all of them as the same text.
-pub(crate) fn equivalents(text: &str) -> Vec<Cow<'_, str>> {
+pub fn equivalents(text: &str) -> Vec<Cow<'_, str>> {
     let mut forms = vec![Cow::from(text)];
     if !text.is_ascii() {
         for form in [text.nfc().collect(), text.nfd().collect()] {

@@ -6,7 +6,7 @@
 mod date;
 mod date_names;
 mod date_style;
-pub(crate) mod letters;
+pub mod letters;
 mod number;
 #[cfg(test)]
 mod tests;
@@ -19,7 +19,7 @@ pub use self::{
 
 /// Evidence about the dates and the numbers of a column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Style {
-    pub(crate) dates: DateStyle,
-    pub(crate) numbers: NumberStyle,
+pub struct Style {
+    pub dates: DateStyle,
+    pub numbers: NumberStyle,
 }

@@ -109,7 +109,7 @@ impl NumberStyle {
     }
 
     /// Returns true if no value shows that a person wrote the numbers, and the rule does not say so.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub fn is_plain(&self) -> bool {
         match self.given {
             Some(DecimalMark::Comma) => false,
             _ => !self.needed[1] && self.groups[0].is_none(),
@@ -117,7 +117,7 @@ impl NumberStyle {
     }
 
     /// Returns true if `1.250` is read with a decimal point, although each point of the column could separate thousands.
-    pub(crate) fn guesses_point(&self) -> bool {
+    pub fn guesses_point(&self) -> bool {
         self.given.is_none() && self.needed == [false; 2] && self.groups[1] == Some('.')
     }
 
@@ -172,7 +172,7 @@ impl NumberStyle {
 
 impl<'a> Number<'a> {
     /// Accepts only the numbers of programs, such as `1250.50`, `1e9` and `NaN`.
-    pub(crate) fn from_plain(text: &'a str) -> Option<Self> {
+    pub fn from_plain(text: &'a str) -> Option<Self> {
         text.parse::<f64>().is_ok().then_some(Self {
             plain: text.into(),
             spelling: None,

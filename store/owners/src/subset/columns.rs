@@ -16,26 +16,26 @@ use crate::{
 };
 
 /// Position of a table, and that of a column in it.
-pub(crate) type ColumnId = (usize, usize);
+pub type ColumnId = (usize, usize);
 
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct TenantColumns {
+pub struct TenantColumns {
     /// Column that names the tenant in each table.
-    pub(crate) by_table: Vec<Option<usize>>,
+    pub by_table: Vec<Option<usize>>,
     /// Key of the table of tenants, if there is one.
-    pub(crate) key: Option<ColumnId>,
+    pub key: Option<ColumnId>,
     /// Tables in which only the name of the column says that it holds this key.
-    pub(crate) unproven: BTreeSet<usize>,
+    pub unproven: BTreeSet<usize>,
     /// Columns with the name of a tenant column whose values the selection would ignore, and which nothing explains.
     #[serde(with = "crate::serde_forms::pairs")]
-    pub(crate) doubts: BTreeMap<ColumnId, Doubt>,
+    pub doubts: BTreeMap<ColumnId, Doubt>,
 }
 
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Doubt {
+pub struct Doubt {
     pub(super) problem: Problem,
     /// Description of the other tables that the column can refer to, if there are any.
-    pub(crate) rivals: Option<String>,
+    pub rivals: Option<String>,
 }
 
 /// Groups of the columns that references connect. The columns of a group hold keys of the same table.
@@ -115,7 +115,7 @@ impl Groups {
 }
 
 /// Returns true if no two rows have the same values in these columns.
-pub(crate) fn is_unique(table: &Table, columns: &[usize]) -> bool {
+pub fn is_unique(table: &Table, columns: &[usize]) -> bool {
     let is_among = |name: &String| columns.iter().any(|&own| table.columns[own].name == *name);
     let keys = &table.description.keys;
     let mut all = keys.unique.iter().chain([&keys.primary]);

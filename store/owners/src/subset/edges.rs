@@ -12,7 +12,7 @@ use crate::{
 /// Number of bits for the position of a reference. The other bits of a word hold the number of a row.
 const REFERENCE_BITS: u32 = 22;
 /// End of a reference whose parent does not exist, or is in an excluded table.
-pub(crate) const ABSENT: u64 = u64::MAX >> (REFERENCE_BITS + 1);
+pub const ABSENT: u64 = u64::MAX >> (REFERENCE_BITS + 1);
 /// Number of edges that are read at once.
 const PAGE_LEN: usize = if cfg!(test) { 4 } else { 512 };
 /// Number of pages in memory. A search alternates between the pages of several tables.
@@ -22,15 +22,15 @@ const STACK_MAX: usize = if cfg!(test) { 2 } else { 1 << 16 };
 
 /// End of an edge.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Neighbour {
-    pub(crate) row: u64,
+pub struct Neighbour {
+    pub row: u64,
     /// Position in the list of references.
-    pub(crate) reference: usize,
+    pub reference: usize,
 }
 
 impl Neighbour {
     /// Returns a word whose highest bit is free.
-    pub(crate) fn pack(self) -> u64 {
+    pub fn pack(self) -> u64 {
         self.row << REFERENCE_BITS | self.reference as u64
     }
 
@@ -44,7 +44,7 @@ impl Neighbour {
 
 /// Edges in one direction, in the order of the rows at which they start.
 #[derive(Debug, Default)]
-pub(crate) struct Edges {
+pub struct Edges {
     file: RecordFile<2>,
     /// Start of the last edge of each page.
     last_rows: Vec<u64>,
@@ -56,7 +56,7 @@ pub(crate) struct Edges {
 }
 
 impl Edges {
-    pub(crate) fn new(edges: Sorter<2>, progress: &Progress) -> Result<Self, PrivacyError> {
+    pub fn new(edges: Sorter<2>, progress: &Progress) -> Result<Self, PrivacyError> {
         let mut sorted = Self {
             cache: vec![(None, Vec::new()); CACHED_PAGES],
             progress: progress.clone(),
@@ -81,7 +81,7 @@ impl Edges {
         stop_if_asked(&self.progress)
     }
 
-    pub(crate) fn neighbours(
+    pub fn neighbours(
         &mut self,
         row: u64,
         mut visit: impl FnMut(Neighbour),
@@ -109,7 +109,7 @@ impl Edges {
     }
 
     /// Adds all rows that the members of a set lead to over accepted edges. Visits each row once.
-    pub(crate) fn spread(
+    pub fn spread(
         &mut self,
         set: &mut RowSet,
         accepts: impl Fn(Neighbour) -> bool,

@@ -28,16 +28,16 @@ const PARENTS_MAX: usize = 1024;
 
 /// References between rows. The rows of all tables have consecutive numbers.
 #[derive(Debug)]
-pub(crate) struct Graph {
+pub struct Graph {
     /// Numbers of the rows of each table.
-    pub(crate) rows: Vec<Range<u64>>,
-    pub(crate) to_parents: Edges,
-    pub(crate) to_children: Edges,
+    pub rows: Vec<Range<u64>>,
+    pub to_parents: Edges,
+    pub to_children: Edges,
 }
 
 impl Graph {
     /// Reads the keys of all tables. Also passes each row to `visit`, with its number and the columns that `extra` has for its table.
-    pub(crate) fn read(
+    pub fn read(
         input: &mut Input<'_>,
         schema: &Schema,
         map: &ResolvedMap,
@@ -84,7 +84,7 @@ impl Graph {
     }
 
     /// Returns the table of a row, and the position of the row in it.
-    pub(crate) fn locate(&self, row: u64) -> (usize, u64) {
+    pub fn locate(&self, row: u64) -> (usize, u64) {
         let table = self.rows.partition_point(|rows| rows.end <= row);
         (table, row - self.rows[table].start)
     }

@@ -32,9 +32,9 @@ pub(crate) struct Guests {
     /// References such as `invited_by`, which do not make a person one of the tenant's.
     pub(crate) weak: BTreeSet<usize>,
     /// References from a membership, which can be another tenant's, to its person.
-    pub(crate) memberships: BTreeSet<usize>,
+    pub memberships: BTreeSet<usize>,
     /// Tables in which these references, or a joint one through an excluded table, can cause blanks.
-    pub(crate) tables: BTreeSet<usize>,
+    pub tables: BTreeSet<usize>,
 }
 
 impl Guests {

@@ -22,18 +22,18 @@ pub(crate) const PART_END: u8 = 0xff;
 #[derive(Clone, Copy)]
 pub(crate) struct KeyUse<'a> {
     /// Position of the reference. For a parent, it is the same as `target`.
-    pub(crate) reference: usize,
+    pub reference: usize,
     /// Position of the first reference with the same parents.
-    pub(crate) target: usize,
+    pub target: usize,
     pub(crate) is_child: bool,
-    pub(crate) bytes: &'a [u8],
+    pub bytes: &'a [u8],
 }
 
 pub(crate) struct KeyReader<'a> {
     schema: &'a Schema,
     references: &'a [Reference],
     /// For each reference, the first one with the same parents.
-    pub(crate) targets: Vec<usize>,
+    pub targets: Vec<usize>,
     /// Positions of the references that start or end at each table.
     by_table: Vec<Vec<usize>>,
     /// For each reference, the part of its key that is a period.
@@ -48,7 +48,7 @@ pub(crate) struct KeyReader<'a> {
 pub(crate) struct Uses<'a> {
     as_parent: Vec<(usize, &'a Key)>,
     as_child: Vec<(usize, &'a Reference)>,
-    pub(crate) columns: Vec<usize>,
+    pub columns: Vec<usize>,
 }
 
 impl<'a> KeyReader<'a> {

@@ -2,38 +2,38 @@
 //!
 //! Memory holds a few bits for each row. Keys and edges are in temporary files.
 
-pub(crate) mod columns;
+pub mod columns;
 mod crossings;
-pub(crate) mod edges;
-pub(crate) mod graph;
+pub mod edges;
+pub mod graph;
 mod guests;
 mod homonyms;
-pub(crate) mod keys;
+pub mod keys;
 mod legend;
-pub(crate) mod mentioned;
+pub mod mentioned;
 mod moves;
-pub(crate) mod namesakes;
+pub mod namesakes;
 pub(crate) mod objections;
-pub(crate) mod owners;
+pub mod owners;
 mod ownership;
-pub(crate) mod paths;
+pub mod paths;
 mod periods;
-pub(crate) mod placeholders;
+pub mod placeholders;
 mod renames;
 mod request;
 mod row_set;
-pub(crate) mod row_tenants;
-pub(crate) mod schemas;
-pub(crate) mod scope;
-pub(crate) mod seed;
-pub(crate) mod select;
-pub(crate) mod settled;
+pub mod row_tenants;
+pub mod schemas;
+pub mod scope;
+pub mod seed;
+pub mod select;
+pub mod settled;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transient;
-pub(crate) mod translation;
+pub mod translation;
 pub(crate) mod waiting;
-pub(crate) mod withheld;
+pub mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,8 +60,8 @@ use crate::{
 };
 pub use owners::OwnerCount;
 pub use request::{Filter, ForeignRows, Request, Tenant};
-pub(crate) use row_set::RowSet;
-pub(crate) use scope::Scope;
+pub use row_set::RowSet;
+pub use scope::Scope;
 pub use seed::Seed;
 
 /// Selected rows of a table, or of all its partitions.
@@ -76,9 +76,9 @@ pub struct TableCount {
 
 /// Selected rows of a database.
 #[derive(Debug)]
-pub(crate) struct Subset {
+pub struct Subset {
     map: ResolvedMap,
-    pub(crate) scope: Scope,
+    pub scope: Scope,
     paths: Vec<Path>,
     pub(crate) extent: Extent,
     /// For each reference, true if it leads from a key to the rows that refer to it.
@@ -87,7 +87,7 @@ pub(crate) struct Subset {
     nullable: Vec<Option<Vec<usize>>>,
     /// `None` as long as all rows are selected.
     graph: Option<Graph>,
-    pub(crate) owners: Owners,
+    pub owners: Owners,
     selected: RowSet,
     reduced: Reduced,
     /// Placeholders of each table that needs some.
@@ -98,16 +98,16 @@ pub(crate) struct Subset {
     /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
     unlinked: BTreeMap<(usize, usize), RowSet>,
     /// Labels of the references that lead from a selected row to no parent.
-    pub(crate) dangling: BTreeSet<String>,
-    pub(crate) warnings: Vec<SourceWarning>,
+    pub dangling: BTreeSet<String>,
+    pub warnings: Vec<SourceWarning>,
     /// Warnings that mean no lost data.
-    pub(crate) cautions: Vec<String>,
+    pub cautions: Vec<String>,
     /// Warnings with a count, which must not be repeated.
     warned: BTreeSet<String>,
 }
 
 impl Subset {
-    pub(crate) fn select(
+    pub fn select(
         input: &mut Input<'_>,
         schema: &Schema,
         mut map: ResolvedMap,
@@ -164,12 +164,12 @@ impl Subset {
         }
     }
 
-    pub(crate) fn references(&self) -> &[Reference] {
+    pub fn references(&self) -> &[Reference] {
         &self.map.references
     }
 
     /// Takes a table without selected rows out of the copy and its report.
-    pub(crate) fn hide(&mut self, table: usize) {
+    pub fn hide(&mut self, table: usize) {
         self.paths[table] = Path::Excluded;
         self.hidden.insert(table);
     }
@@ -182,7 +182,7 @@ impl Subset {
             .collect()
     }
 
-    pub(crate) fn path(&self, table: usize) -> Path {
+    pub fn path(&self, table: usize) -> Path {
         self.paths[table]
     }
 
@@ -199,7 +199,7 @@ impl Subset {
 
     /// Passes the selected rows of a table to `visit`, each with its position. Columns other than `columns` may be NULL.
     /// Returns the number of all rows.
-    pub(crate) fn read(
+    pub fn read(
         &self,
         input: &mut Input<'_>,
         table: &Table,
@@ -268,7 +268,7 @@ impl Subset {
     }
 
     /// Passes the selected rows of a table to `visit`. Columns other than `columns` may be NULL.
-    pub(crate) fn rows(
+    pub fn rows(
         &self,
         input: &mut Input<'_>,
         table: &Table,
@@ -283,7 +283,7 @@ impl Subset {
     }
 
     /// Counts the selected rows. `sizes` has the number of rows of each table, and is needed only if all rows are selected.
-    pub(crate) fn counts(&self, schema: &Schema, sizes: &[u64]) -> Vec<TableCount> {
+    pub fn counts(&self, schema: &Schema, sizes: &[u64]) -> Vec<TableCount> {
         let mut counts: BTreeMap<&str, TableCount> = BTreeMap::new();
         let shown = |table: &&Table| !self.hidden.contains(&table.index);
         for table in schema.user_tables().filter(shown) {

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Returns for some of the columns the other tables that fit both their name and their values. `key` is that of the tenants.
-pub(crate) fn find(
+pub fn find(
     input: &mut Input<'_>,
     schema: &Schema,
     key: ColumnId,

@@ -20,9 +20,9 @@ use crate::{PrivacyError, Problem, Reason, input::Input, map::Reference};
 
 /// Rows by their tenant.
 #[derive(Debug, Default)]
-pub(crate) struct Owners {
+pub struct Owners {
     /// Rows that belong to the tenant, alone or with others.
-    pub(crate) own: RowSet,
+    pub own: RowSet,
     /// Rows of the tenant that need no parent for that.
     pub(super) named: RowSet,
     /// Rows of the tenant that a link to another one keeps out of its copy.
@@ -35,7 +35,7 @@ pub(crate) struct Owners {
     /// Rows whose `column` names a person. They are no tenant's, even if she is a member.
     pub(super) personal: RowSet,
     /// Rows that belong only to other tenants.
-    pub(crate) foreign: RowSet,
+    pub foreign: RowSet,
     /// Rows of the tenant that belong to another one too.
     pub(crate) joint: RowSet,
     /// Joint rows whose own parents lead to two tenants, although no reference has `joint = true`.
@@ -213,22 +213,22 @@ impl Subset {
 
 /// Questions about the rows of a selection. Positions count from the start of their table.
 impl Subset {
-    pub(crate) fn has_owners(&self, table: usize) -> bool {
+    pub fn has_owners(&self, table: usize) -> bool {
         self.paths[table].has_owners()
     }
 
     /// Returns true if the tenant gets all rows of a table.
-    pub(crate) fn is_shared(&self, table: usize) -> bool {
+    pub fn is_shared(&self, table: usize) -> bool {
         self.paths[table] == Path::Whole
     }
 
     /// Returns the tables of other tenants, whose names the copy does not have.
-    pub(crate) fn hidden_tables(&self) -> impl Iterator<Item = usize> {
+    pub fn hidden_tables(&self) -> impl Iterator<Item = usize> {
         self.hidden.iter().copied()
     }
 
     /// Returns the number of the selected rows of a table.
-    pub(crate) fn count(&self, table: &Table) -> u64 {
+    pub fn count(&self, table: &Table) -> u64 {
         self.selected.count_in(self.numbers(table))
     }
 
@@ -263,11 +263,11 @@ impl Subset {
         (self.owners.joint).contains(self.numbers(table).start + position)
     }
 
-    pub(crate) fn is_selected(&self, table: &Table, position: u64) -> bool {
+    pub fn is_selected(&self, table: &Table, position: u64) -> bool {
         self.selected.contains(self.numbers(table).start + position)
     }
 
-    pub(crate) fn is_foreign(&self, table: &Table, position: u64) -> bool {
+    pub fn is_foreign(&self, table: &Table, position: u64) -> bool {
         let rows = self.numbers(table);
         rows.contains(&(rows.start + position))
             && self.owners.foreign.contains(rows.start + position)

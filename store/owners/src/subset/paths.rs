@@ -13,7 +13,7 @@ use crate::{
 
 /// Reason why a table has rows in a copy, or has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) enum Path {
+pub enum Path {
     /// The table is in the schema of the tenant.
     Schema,
     /// This column names the tenant of each row.
@@ -28,11 +28,11 @@ pub(crate) enum Path {
 }
 
 impl Path {
-    pub(crate) fn has_owners(self) -> bool {
+    pub fn has_owners(self) -> bool {
         matches!(self, Self::Schema | Self::Column(_) | Self::Child(_))
     }
 
-    pub(crate) fn column(self) -> Option<usize> {
+    pub fn column(self) -> Option<usize> {
         if let Self::Column(column) = self {
             Some(column)
         } else {
@@ -40,7 +40,7 @@ impl Path {
         }
     }
 
-    pub(crate) fn reason(self, schema: &Schema, map: &ResolvedMap, table: &Table) -> String {
+    pub fn reason(self, schema: &Schema, map: &ResolvedMap, table: &Table) -> String {
         match self {
             Self::Schema => "in the schema of the tenant".to_owned(),
             Self::Column(column) => {
@@ -68,7 +68,7 @@ pub(super) fn find(map: &ResolvedMap, scope: &Scope) -> Vec<Path> {
 }
 
 /// Returns the path of each table that has one.
-pub(crate) fn trace(map: &ResolvedMap, scope: &Scope) -> Vec<Option<Path>> {
+pub fn trace(map: &ResolvedMap, scope: &Scope) -> Vec<Option<Path>> {
     let mut paths: Vec<Option<Path>> = (map.roles.iter().enumerate())
         .map(|(table, role)| match role {
             Role::Excluded => Some(Path::Excluded),
@@ -191,7 +191,7 @@ pub(crate) fn behind_exclusions(
 }
 
 /// Returns for each table if references lead to it from the given ones.
-pub(crate) fn ancestors(map: &ResolvedMap, tables: &[usize]) -> Vec<bool> {
+pub fn ancestors(map: &ResolvedMap, tables: &[usize]) -> Vec<bool> {
     let mut reached = vec![None; map.roles.len()];
     for &table in tables {
         reached[table] = Some(());

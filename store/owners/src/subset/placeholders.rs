@@ -20,7 +20,7 @@ use crate::{
 const RANDOM_LEN: usize = 32;
 
 /// New values of a row, by column.
-pub(crate) type Changes = BTreeMap<usize, Option<Value<'static>>>;
+pub type Changes = BTreeMap<usize, Option<Value<'static>>>;
 
 /// Placeholders for the columns of one table.
 pub(crate) struct Placeholders {

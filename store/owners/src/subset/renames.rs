@@ -20,7 +20,7 @@ const DISTINCTIVE_LEN: usize = 4;
 
 /// New names by the old ones, as `TABLE` or `TABLE.COLUMN`.
 #[derive(Debug, Default)]
-pub(crate) struct Renames(pub(crate) BTreeMap<String, String>);
+pub(crate) struct Renames(pub BTreeMap<String, String>);
 
 impl Map {
     /// Compares the schema with what the operator has seen. `own_schema` is that of the tenant, if it has one.

@@ -66,7 +66,7 @@ pub enum ForeignRows {
 }
 
 impl Request {
-    pub(crate) fn has_tenant(&self) -> bool {
+    pub fn has_tenant(&self) -> bool {
         self.tenant.is_some() || self.tenant_schema.is_some()
     }
 
@@ -76,7 +76,7 @@ impl Request {
     }
 
     /// Returns a short hash that differs for other requests.
-    pub(crate) fn digest(&self) -> String {
+    pub fn digest(&self) -> String {
         blake3::hash(&serde_json::to_vec(self).expect("plain structures serialize")).to_hex()[..16]
             .to_owned()
     }

@@ -3,18 +3,18 @@
 use std::ops::Range;
 
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct RowSet(Vec<u64>);
+pub struct RowSet(Vec<u64>);
 
 impl RowSet {
     #[inline]
-    pub(crate) fn contains(&self, row: u64) -> bool {
+    pub fn contains(&self, row: u64) -> bool {
         self.0
             .get((row / 64) as usize)
             .is_some_and(|word| word >> (row % 64) & 1 == 1)
     }
 
     #[inline]
-    pub(crate) fn insert(&mut self, row: u64) {
+    pub fn insert(&mut self, row: u64) {
         let word = (row / 64) as usize;
         if word >= self.0.len() {
             self.0.resize(word + 1, 0);
@@ -23,13 +23,13 @@ impl RowSet {
     }
 
     #[inline]
-    pub(crate) fn remove(&mut self, row: u64) {
+    pub fn remove(&mut self, row: u64) {
         if let Some(word) = self.0.get_mut((row / 64) as usize) {
             *word &= !(1 << (row % 64));
         }
     }
 
-    pub(crate) fn remove_all(&mut self, other: &Self) {
+    pub fn remove_all(&mut self, other: &Self) {
         self.0
             .iter_mut()
             .zip(&other.0)
@@ -37,7 +37,7 @@ impl RowSet {
     }
 
     /// Returns the first member that is at least `row`.
-    pub(crate) fn first_from(&self, row: u64) -> Option<u64> {
+    pub fn first_from(&self, row: u64) -> Option<u64> {
         let mut index = (row / 64) as usize;
         let mut word = self.0.get(index)? & (u64::MAX << (row % 64));
         while word == 0 {
@@ -47,7 +47,7 @@ impl RowSet {
         Some(index as u64 * 64 + u64::from(word.trailing_zeros()))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = u64> {
+    pub fn iter(&self) -> impl Iterator<Item = u64> {
         std::iter::successors(self.first_from(0), |row| self.first_from(row + 1))
     }
 

@@ -22,24 +22,24 @@ const NONE: u32 = u32::MAX;
 const PERSONAL: u32 = NONE - 1;
 
 /// The tenants of all rows. Memory holds four bytes for each row of a table that has tenants.
-pub(crate) struct RowTenants {
+pub struct RowTenants {
     graph: Graph,
     /// True for each table whose rows can have a tenant.
-    pub(crate) has_tenants: Vec<bool>,
+    pub has_tenants: Vec<bool>,
     /// True for each reference through which a row belongs to the tenants of its parent.
     is_owned: Vec<bool>,
     /// Position in `keys` of the tenant that each row names.
     named: Vec<u32>,
-    pub(crate) domain: Type,
-    pub(crate) keys: Vec<String>,
+    pub domain: Type,
+    pub keys: Vec<String>,
     /// Names with which `--tenant` chooses among the same tenants, such as `clinics.id` and `clinic_id`.
-    pub(crate) names: BTreeSet<String>,
+    pub names: BTreeSet<String>,
 }
 
 impl RowTenants {
     /// Reads the keys of all tables that lead to the tenants of a scope. Fails if it is unclear whether a column names the
     /// tenant, in a table that `matters`.
-    pub(crate) fn read(
+    pub fn read(
         input: &mut Input<'_>,
         schema: &Schema,
         mut map: ResolvedMap,
@@ -122,7 +122,7 @@ impl RowTenants {
     }
 
     /// Treats all other ids as NULL.
-    pub(crate) fn keep_only(&mut self, tenants: &BTreeSet<usize>) {
+    pub fn keep_only(&mut self, tenants: &BTreeSet<usize>) {
         for named in &mut self.named {
             if *named != PERSONAL && !tenants.contains(&(*named as usize)) {
                 *named = NONE;
@@ -131,17 +131,13 @@ impl RowTenants {
     }
 
     /// Returns the position of a tenant in `keys`, if a row names it.
-    pub(crate) fn find(&self, value: &str) -> Option<usize> {
+    pub fn find(&self, value: &str) -> Option<usize> {
         let value = self.domain.canonical(value);
         self.keys.iter().position(|key| *key == value)
     }
 
     /// Returns the tenant that a row names, or else those of its parents, as positions in `keys`.
-    pub(crate) fn of(
-        &mut self,
-        table: usize,
-        position: u64,
-    ) -> Result<BTreeSet<usize>, PrivacyError> {
+    pub fn of(&mut self, table: usize, position: u64) -> Result<BTreeSet<usize>, PrivacyError> {
         let rows = &self.graph.rows[table];
         let first = Some(rows.start + position).filter(|row| rows.contains(row));
         let (mut pending, mut seen, mut tenants) =

@@ -22,10 +22,10 @@ use crate::{
 const SPARE_ROWS_MAX: u64 = 1000;
 
 /// Schemas of a database.
-pub(crate) struct Schemas<'a> {
+pub struct Schemas<'a> {
     schema: &'a Schema,
     /// Schema of each table. A partition can be in another one than its table.
-    pub(crate) of_tables: Vec<String>,
+    pub of_tables: Vec<String>,
     /// Each schema but `public`, with the names of its tables. Those of frameworks are left out, because any schema can have them.
     tables: BTreeMap<String, BTreeSet<&'a str>>,
     /// Schemas with the names of their tables that have a foreign key to a table of tenants in another schema.
@@ -34,14 +34,14 @@ pub(crate) struct Schemas<'a> {
 
 /// Column of the table of tenants that names their schemas.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Registry {
-    pub(crate) column: ColumnId,
+pub struct Registry {
+    pub column: ColumnId,
     /// Position of the row of each schema.
-    pub(crate) rows: BTreeMap<String, u64>,
+    pub rows: BTreeMap<String, u64>,
 }
 
 impl<'a> Schemas<'a> {
-    pub(crate) fn new(schema: &'a Schema, model: &Model<'_>) -> Self {
+    pub fn new(schema: &'a Schema, model: &Model<'_>) -> Self {
         let of_table = |table: &Table| {
             let named = schema.syntax.namespace(&table.description.name);
             named.unwrap_or_else(|| schema.name.as_deref().unwrap_or("public").to_owned())
@@ -87,16 +87,16 @@ impl<'a> Schemas<'a> {
     }
 
     /// Returns the names of all schemas but `public`.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+    pub fn names(&self) -> impl Iterator<Item = &str> {
         self.tables.keys().map(String::as_str)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.tables.is_empty()
     }
 
     /// Fails unless a name can be that of the schema of a tenant.
-    pub(crate) fn check(&self, own: &str) -> Result<(), Problem> {
+    pub fn check(&self, own: &str) -> Result<(), Problem> {
         if let Some(name) = &self.schema.name {
             return (name == own).then_some(()).ok_or_else(|| Problem::new(
 format!("the source is the database {name}, but that of the tenant is {own}"),
@@ -118,7 +118,7 @@ format!("the source is the database {name}, but that of the tenant is {own}"),
     }
 
     /// Returns the other schemas that look like those in `models`: by their tables, or by a name with another number.
-    pub(crate) fn twins(&self, models: &BTreeSet<&str>) -> BTreeSet<String> {
+    pub fn twins(&self, models: &BTreeSet<&str>) -> BTreeSet<String> {
         let stem = |name: &str| {
             let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
             (stem != name).then(|| stem.to_owned())

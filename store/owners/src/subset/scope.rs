@@ -27,43 +27,43 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Scope {
+pub struct Scope {
     /// The tenant of `--tenant`, or the one whose row names the schema of `--tenant-schema`.
-    pub(crate) tenant: Option<Tenant>,
-    pub(crate) columns: TenantColumns,
-    pub(crate) own_schema: Option<String>,
+    pub tenant: Option<Tenant>,
+    pub columns: TenantColumns,
+    pub own_schema: Option<String>,
     /// Schemas of the other tenants, if the tenant has one.
-    pub(crate) other_schemas: BTreeSet<String>,
-    pub(crate) registry: Option<Registry>,
+    pub other_schemas: BTreeSet<String>,
+    pub registry: Option<Registry>,
     /// Schema of each table.
-    pub(crate) schemas: Vec<String>,
+    pub schemas: Vec<String>,
     /// True if the database has no schema but `public`.
     pub(crate) has_one_schema: bool,
     /// Reasons for the tables that neither keys nor the map decide on.
-    pub(crate) reasons: BTreeMap<usize, String>,
+    pub reasons: BTreeMap<usize, String>,
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
-    pub(crate) unlinked: Vec<usize>,
+    pub unlinked: Vec<usize>,
     /// Rule of each table. A masked copy of all tenants has none.
     #[serde(with = "crate::serde_forms::optional_arc")]
-    pub(crate) rules: Option<Arc<[TableRule]>>,
+    pub rules: Option<Arc<[TableRule]>>,
     /// `None` if the tenant gets all columns.
     #[serde(with = "crate::serde_forms::optional_arc")]
-    pub(crate) column_rules: Option<Arc<ColumnRules>>,
+    pub column_rules: Option<Arc<ColumnRules>>,
     /// Treatment of the links to other tenants that have none of their own.
-    pub(crate) foreign: Option<Foreign>,
-    pub(crate) undecided: Vec<Undecided>,
+    pub foreign: Option<Foreign>,
+    pub undecided: Vec<Undecided>,
     /// Open decisions that withhold no rows: those on columns and on code.
-    pub(crate) open: Vec<Problem>,
+    pub open: Vec<Problem>,
     /// Tables with rows that have no tenant, and that the map does not explain.
-    pub(crate) unexplained: BTreeSet<usize>,
+    pub unexplained: BTreeSet<usize>,
     pub(crate) guests: Guests,
     pub(crate) mentioned_keys: MentionedKeys,
-    pub(crate) cautions: Vec<String>,
+    pub cautions: Vec<String>,
 }
 
 impl Scope {
     /// Finds the schemas of the tenants, and excludes the tables in those of others.
-    pub(crate) fn locate(
+    pub fn locate(
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
@@ -91,7 +91,7 @@ impl Scope {
     }
 
     /// Does the same as [`Scope::locate`], and finds the tenant columns: in the lines of the map, or else by keys and names.
-    pub(crate) fn find(
+    pub fn find(
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
@@ -131,7 +131,7 @@ impl Scope {
     }
 
     /// Applies a map with owners, and keeps out what it leaves undecided.
-    pub(crate) fn settle(
+    pub fn settle(
         input: &mut Input<'_>,
         schema: &Schema,
         map: &mut ResolvedMap,
@@ -194,11 +194,11 @@ impl Scope {
     }
 
     /// Returns the owner that a line of `[owners]` gives a table.
-    pub(crate) fn owner(&self, table: usize) -> Option<Owner> {
+    pub fn owner(&self, table: usize) -> Option<Owner> {
         self.rule(table).owner
     }
 
-    pub(crate) fn rule(&self, table: usize) -> &TableRule {
+    pub fn rule(&self, table: usize) -> &TableRule {
         static NONE: LazyLock<TableRule> = LazyLock::new(TableRule::default);
         self.rules.as_ref().map_or(&NONE, |rules| &rules[table])
     }
@@ -250,29 +250,29 @@ impl Scope {
     }
 
     /// Returns true if a tenant was chosen.
-    pub(crate) fn is_limited(&self) -> bool {
+    pub fn is_limited(&self) -> bool {
         self.tenant.is_some() || self.own_schema.is_some()
     }
 
     /// Returns true for a table in the schema of the tenant.
-    pub(crate) fn is_own(&self, table: usize) -> bool {
+    pub fn is_own(&self, table: usize) -> bool {
         (self.own_schema.as_ref()).is_some_and(|own| *own == self.schemas[table])
     }
 
     /// Returns true for a table in the schema of another tenant.
-    pub(crate) fn is_of_other(&self, table: usize) -> bool {
+    pub fn is_of_other(&self, table: usize) -> bool {
         (self.schemas.get(table)).is_some_and(|name| self.other_schemas.contains(name))
     }
 
     /// Returns true if a table has a tenant column with the name in `--tenant`, or names the schemas of the tenants.
-    pub(crate) fn names_tenants(&self, table: &Table) -> bool {
+    pub fn names_tenants(&self, table: &Table) -> bool {
         let named = (self.tenant.as_ref()).and_then(|tenant| table.column(&tenant.column).ok());
         (named.is_some() && named == self.columns.by_table[table.index])
             || (self.registry.as_ref()).is_some_and(|found| found.column.0 == table.index)
     }
 
     /// Returns the value that the tenant has in the tenant columns.
-    pub(crate) fn value(&self) -> Option<&str> {
+    pub fn value(&self) -> Option<&str> {
         self.tenant.as_ref().map(|tenant| tenant.value.as_str())
     }
 }
@@ -293,7 +293,7 @@ pub(crate) fn shareable(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -
 }
 
 /// Excludes the schemas of other tenants, so that they need no rules for masking. Keeps the tables from which others inherit theirs.
-pub(crate) fn exclude_other_schemas(
+pub fn exclude_other_schemas(
     input: &mut Input<'_>,
     schema: &Schema,
     map: &mut ResolvedMap,

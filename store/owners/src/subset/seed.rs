@@ -17,7 +17,7 @@ pub struct Seed {
 }
 
 /// Endless random bytes for one value.
-pub(crate) struct Noise(blake3::OutputReader);
+pub struct Noise(blake3::OutputReader);
 
 impl fmt::Debug for Seed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -45,7 +45,7 @@ impl Seed {
     }
 
     /// Returns bytes that differ for each table, row and column, and do not show when the real value changes.
-    pub(crate) fn noise(&self, row: Row<'_>, column: usize) -> Noise {
+    pub fn noise(&self, row: Row<'_>, column: usize) -> Noise {
         let table = row.table;
         let mut hasher = blake3::Hasher::new_keyed(&self.key);
         add_part(&mut hasher, table.own_name().as_bytes());
@@ -67,7 +67,7 @@ impl Seed {
 }
 
 impl Noise {
-    pub(crate) fn bytes<const N: usize>(&mut self) -> [u8; N] {
+    pub fn bytes<const N: usize>(&mut self) -> [u8; N] {
         let mut bytes = [0; N];
         self.0.fill(&mut bytes);
         bytes

@@ -111,7 +111,7 @@ impl Subset {
     }
 
     /// Removes rows, given by table and position, with the rows that cannot exist without them. Other references become NULL.
-    pub(crate) fn remove(
+    pub fn remove(
         &mut self,
         input: &mut Input<'_>,
         schema: &Schema,

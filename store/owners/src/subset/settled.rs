@@ -34,21 +34,21 @@ pub(crate) enum Extent {
 
 #[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Settled {
-    pub(crate) map: ResolvedMap,
-    pub(crate) scope: Scope,
-    pub(crate) paths: Vec<Path>,
+    pub map: ResolvedMap,
+    pub scope: Scope,
+    pub paths: Vec<Path>,
     /// The table of tenants, if partitions or schemas can be named after its rows.
-    pub(crate) labels: Option<usize>,
+    pub labels: Option<usize>,
 }
 
 /// Rows of an excerpt in which each reference of a selected row leads to one parent, and none to another tenant.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Undisputed {
     /// Numbers of the rows of each table.
-    pub(crate) rows: Vec<Range<u64>>,
-    pub(crate) selected: RowSet,
-    pub(crate) own: RowSet,
-    pub(crate) foreign: RowSet,
+    pub rows: Vec<Range<u64>>,
+    pub selected: RowSet,
+    pub own: RowSet,
+    pub foreign: RowSet,
 }
 
 impl Settled {

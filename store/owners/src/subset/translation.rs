@@ -36,7 +36,7 @@ const HEADER: &str = "# The owner of each table, translated from a plan or a map
 
 impl Request {
     /// Returns the request with a map that has owners, and that knows the renamed tables and columns by their new names.
-    pub(crate) fn completed(
+    pub fn completed(
         &self,
         input: &mut Input<'_>,
         schema: &Schema,

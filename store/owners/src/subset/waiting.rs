@@ -36,8 +36,8 @@ pub(crate) enum TableDoubt {
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
-    pub(crate) tables: BTreeMap<usize, TableDoubt>,
-    pub(crate) columns: BTreeMap<ColumnId, ColumnDoubt>,
+    pub tables: BTreeMap<usize, TableDoubt>,
+    pub columns: BTreeMap<ColumnId, ColumnDoubt>,
 }
 
 /// Comparison of a schema with its map.

@@ -20,7 +20,7 @@ use crate::{
 
 /// Part of a row that a tenant gets, apart from the columns in `withhold`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Detail {
+pub enum Detail {
     Keys,
     /// The keys, and the `columns` of its line.
     Listed,
@@ -28,10 +28,10 @@ pub(crate) enum Detail {
 }
 
 #[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct ColumnRules {
+pub struct ColumnRules {
     /// Columns without which the copy would not load.
     fixed: BTreeSet<ColumnId>,
-    pub(crate) withheld: BTreeSet<ColumnId>,
+    pub withheld: BTreeSet<ColumnId>,
     /// Withheld columns that wait for a decision. The copy lacks them, so they need no placeholder.
     absent: BTreeSet<ColumnId>,
 }
@@ -160,7 +160,7 @@ impl Scope {
     }
 
     /// Returns true if a column has a placeholder in the rows of which a tenant gets this much.
-    pub(crate) fn hides(&self, table: usize, column: usize, detail: Detail) -> bool {
+    pub fn hides(&self, table: usize, column: usize, detail: Detail) -> bool {
         let Some(columns) = &self.column_rules else {
             return false;
         };
@@ -221,7 +221,7 @@ impl Subset {
     }
 
     /// Returns true if [`Subset::read`] gives a placeholder for a value.
-    pub(crate) fn hides(&self, table: &Table, position: u64, column: usize) -> bool {
+    pub fn hides(&self, table: &Table, position: u64, column: usize) -> bool {
         self.has_placeholders(table)
             && self.scope.hides(
                 table.index,

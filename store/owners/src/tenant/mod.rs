@@ -4,7 +4,7 @@ mod absent;
 mod analysis;
 mod census;
 pub mod changes;
-pub(crate) mod conceal;
+pub mod conceal;
 mod content;
 mod decisions;
 mod division;

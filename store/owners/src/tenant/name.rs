@@ -49,7 +49,7 @@ impl TenantName {
         }
     }
 
-    pub(crate) fn column(&self) -> Option<&str> {
+    pub fn column(&self) -> Option<&str> {
         match self {
             Self::Key { column, .. } => Some(column),
             Self::Schema(_) => None,

@@ -8,15 +8,12 @@ use std::{
 
 use super::PersonalData;
 use crate::{
-    PrivacyError, Problem,
-    subject::{
-        files::{Kind, OwnFile},
-        folder::cannot,
-        found::Found,
-        search::Search,
-    },
-    subset::RowSet,
+    files::{Kind, OwnFile},
+    folder::cannot,
+    found::Found,
+    search::Search,
 };
+use owners::{PrivacyError, Problem, subset::RowSet};
 
 /// Directory of the export that has the files.
 const DIRECTORY: &str = "files";

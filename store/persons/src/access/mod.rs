@@ -25,7 +25,7 @@ use super::{
     Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
     person::Digest, search::Search, tenants::Coverage,
 };
-use crate::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
+use owners::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
 
 /// Part of a person's data that an export contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

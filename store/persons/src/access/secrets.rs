@@ -7,7 +7,8 @@ use tables::{
     schema::{Schema, Table},
 };
 
-use crate::{
+use crate::map::TableRule;
+use owners::{
     PrivacyError,
     detect::column_name::has_word,
     input::Row,
@@ -19,7 +20,6 @@ use crate::{
         secrets::{self, is_secret_member, may_grant_access},
     },
     schema::{Array, hstore},
-    subject::map::TableRule,
 };
 
 /// Last words in the names of the two columns of a setting, as in `meta_key` and `meta_value`.

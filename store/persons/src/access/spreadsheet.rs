@@ -9,7 +9,8 @@ use tables::{
 };
 
 use super::{PersonalData, TableData};
-use crate::{PrivacyError, files::Workbook, subject::folder};
+use crate::folder;
+use owners::{PrivacyError, files::Workbook};
 
 impl PersonalData {
     /// Replaces the CSV files by workbooks. Returns remarks about tables and values that did not fit as they are.

@@ -12,10 +12,8 @@ use tables::rows::memory;
 use zeroize::Zeroizing;
 
 use super::{Language, PersonalData};
-use crate::{
-    PrivacyError,
-    subject::{failure, folder::cannot, requests::tag},
-};
+use crate::{failure, folder::cannot, tag::tag};
+use owners::PrivacyError;
 
 /// File of an export.
 pub struct ExportedFile<'a> {

@@ -16,10 +16,8 @@ use super::{
     versions::Shown,
     withheld,
 };
-use crate::{
-    PrivacyError,
-    subject::{StoredMap, TenantName, TenantScope, person::Person, search::Search},
-};
+use crate::{StoredMap, TenantName, TenantScope, person::Person, search::Search};
+use owners::PrivacyError;
 
 /// State of a database before the erasure changes it.
 pub(super) struct Before<'a> {

@@ -7,15 +7,15 @@ use tables::{
 };
 
 use crate::{
+    files::TablePattern,
+    map::{TableRule, reference_count},
+    person::Digest,
+};
+use owners::{
     detect::column::{Category, classify},
     map::Reference,
     path_field::ERASED,
     schema::kind_of,
-    subject::{
-        files::TablePattern,
-        map::{TableRule, reference_count},
-        person::Digest,
-    },
 };
 
 /// The constraints on the columns of one table.

@@ -6,15 +6,12 @@ use tables::{database::Edit, schema::Statement};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
-    PrivacyError,
-    input::Row,
-    subject::{
-        StoredMap, failure,
-        map::unclassified,
-        person,
-        search::{Search, all_columns},
-    },
+    StoredMap, failure,
+    map::unclassified,
+    person,
+    search::{Search, all_columns},
 };
+use owners::{PrivacyError, input::Row};
 
 /// The rows that must remain after some edits: for each table, the number of rows with each hash.
 #[derive(Default)]

@@ -9,15 +9,10 @@ use tables::{
 
 use super::plan::Plan;
 use crate::{
-    PrivacyError,
-    detect::column::Category,
-    input::Row,
-    model::names::category,
-    subject::{
-        map::TableRule,
-        search::{Search, all_columns},
-    },
+    map::TableRule,
+    search::{Search, all_columns},
 };
+use owners::{PrivacyError, detect::column::Category, input::Row, model::names::category};
 
 type Values = BTreeMap<usize, Option<Value<'static>>>;
 

@@ -25,15 +25,12 @@ use super::{
     transaction::{Changed, Task},
 };
 use crate::{
-    PrivacyError, Problem,
-    input::stop_if_asked,
-    subject::{
-        Register, StoredMap, failure,
-        files::{self, Files, Kind},
-        map::table_names,
-        requests::ErasureState,
-    },
+    Register, StoredMap, failure,
+    files::{self, Files, Kind},
+    map::table_names,
+    requests::ErasureState,
 };
+use owners::{PrivacyError, Problem, input::stop_if_asked};
 
 /// Changes to one database that are not committed yet.
 struct Prepared {

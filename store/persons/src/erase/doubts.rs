@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::schema::{Schema, Table};
 
 use super::{outcome::Edits, recognise::Rows};
-use crate::{
+use crate::search::all_columns;
+use owners::{
     PrivacyError,
     input::{Input, Row},
-    subject::search::all_columns,
 };
 
 /// Maximum number of rows that one warning names.

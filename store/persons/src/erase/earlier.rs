@@ -14,19 +14,14 @@ use super::{
     list::{Erasure, ErasureList, tag},
 };
 use crate::{
-    PrivacyError,
-    input::Row,
-    map::Map,
-    subject::{
-        Inquiry, Request, Who, evidence, failure,
-        files::{OwnFile, Pattern},
-        map::TableRule,
-        person::{self, KnownRow, Person},
-        search::{Positions, Search, all_columns},
-        traces::Traces,
-    },
-    toml_file::from_toml,
+    Inquiry, Request, Who, evidence, failure,
+    files::{OwnFile, Pattern},
+    map::TableRule,
+    person::{self, KnownRow, Person},
+    search::{Positions, Search, all_columns},
+    traces::Traces,
 };
+use owners::{PrivacyError, input::Row, map::Map, toml_file::from_toml};
 
 /// Work that an open request has left, by the URL of the database.
 pub(super) type Unfinished = BTreeMap<String, Pending>;

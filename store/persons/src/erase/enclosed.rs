@@ -20,14 +20,11 @@ use super::{
     restore::decrypt,
 };
 use crate::{
-    PrivacyError,
-    input::Input,
-    subject::{
-        failure,
-        person::{self, Person},
-        search::all_columns,
-    },
+    failure,
+    person::{self, Person},
+    search::all_columns,
 };
+use owners::{PrivacyError, input::Input};
 
 impl ErasureList {
     /// Returns the entries that change some databases of a snapshot, encrypted to its recipients.

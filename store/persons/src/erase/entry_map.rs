@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::{Map as Object, Value, json};
 use tables::schema::Schema;
 
-use crate::{
+use crate::{StoredMap, failure, map::all_references, ownership::Ownership, search::Search};
+use owners::{
     PrivacyError,
     detect::column_name::has_word,
     map::{Key, Map, Reference},
     model::Model,
-    subject::{StoredMap, failure, map::all_references, ownership::Ownership, search::Search},
     toml_file::from_toml,
 };
 

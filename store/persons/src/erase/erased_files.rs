@@ -14,14 +14,14 @@ use tables::schema::{Schema, Table};
 
 use super::recognise::Rows;
 use crate::{
+    files::{Files, Kind},
+    person::{Digest, digest},
+    search::Search,
+};
+use owners::{
     PrivacyError,
     input::{Input, Row},
     path_field::Field,
-    subject::{
-        files::{Files, Kind},
-        person::{Digest, digest},
-        search::Search,
-    },
 };
 
 /// What an entry of the list says about files.

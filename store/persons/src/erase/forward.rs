@@ -24,14 +24,12 @@ use super::{
     versions::{Shown, Trail},
 };
 use crate::{
-    PrivacyError, Problem,
-    subject::{
-        TenantName, TenantScope, Who, failure,
-        person::{Digest, Person},
-        search::Search,
-        tenants::Coverage,
-    },
+    TenantName, TenantScope, Who, failure,
+    person::{Digest, Person},
+    search::Search,
+    tenants::Coverage,
 };
+use owners::{PrivacyError, Problem};
 
 /// Tenant that has got its rows of a database.
 #[derive(Clone, Debug)]

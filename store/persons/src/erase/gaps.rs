@@ -5,10 +5,8 @@ use std::{collections::BTreeSet, fmt::Display, path::Path};
 use tables::schema::{Schema, Statement};
 
 use super::versions::Shown;
-use crate::{
-    Problem,
-    subject::{StoredMap, found::Found, search::Search},
-};
+use crate::{StoredMap, found::Found, search::Search};
+use owners::Problem;
 
 pub(super) const AGAIN: &str = "erase the person again";
 /// Maximum number of rows that one hint names.

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use snapshot::omission::{Omission, OmissionKind};
 
 use crate::{
+    found::{Found, neighbours},
+    map::all_references,
+    search::Search,
+};
+use owners::{
     PrivacyError,
     map::{Map, Reference},
-    subject::{
-        found::{Found, neighbours},
-        map::all_references,
-        search::Search,
-    },
     subset::{RowSet, graph::Graph},
 };
 

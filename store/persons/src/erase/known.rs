@@ -8,11 +8,8 @@ use super::{
     delivered::{NO_KEY, Note, Tag},
     shape::{Kind, TextHash, Value, bare_key},
 };
-use crate::{
-    PrivacyError,
-    input::Row,
-    subject::person::{self, Digest, KnownRow, Person},
-};
+use crate::person::{self, Digest, KnownRow, Person};
+use owners::{PrivacyError, input::Row};
 
 /// Versions of the rows of a person. An open request keeps them, because her rows and her notes are gone by then.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -91,7 +88,7 @@ impl Known {
 }
 
 impl Version {
-    /// Describes a present row with all its columns. `telling` are those of [`crate::subject::evidence`].
+    /// Describes a present row with all its columns. `telling` are those of [`crate::evidence`].
     pub(super) fn read(
         row: Row<'_>,
         identifiers: &[usize],

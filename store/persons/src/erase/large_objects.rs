@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tables::schema::Schema;
 
 use super::outcome::Edits;
-use crate::{
+use owners::{
     PrivacyError,
     input::Input,
     large_objects::{add_large_objects, holds_large_object},

@@ -8,13 +8,11 @@ use snapshot::omission::Omission;
 
 use super::{Reach, recognise::Rows};
 use crate::{
-    PrivacyError,
-    subject::{
-        evidence,
-        person::{self, KnownRow, Person},
-        search::{Search, all_columns},
-    },
+    evidence,
+    person::{self, KnownRow, Person},
+    search::{Search, all_columns},
 };
+use owners::PrivacyError;
 
 /// Comparison of the persons' rows in one source with the rows that their erasures recorded.
 #[derive(Default)]

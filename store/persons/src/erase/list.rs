@@ -19,10 +19,8 @@ use tables::database::Description;
 use zeroize::Zeroizing;
 
 use super::{erased_files::ErasedFiles, origin::Exports};
-use crate::{
-    PrivacyError,
-    subject::{TenantName, failure, folder, person::Person},
-};
+use crate::{TenantName, failure, folder, person::Person};
+use owners::PrivacyError;
 
 const FILE: &str = "erasures.txt";
 const HEADER: &str = "souverain erasures 1\n";
@@ -216,7 +214,7 @@ impl ErasureList {
             .max()
     }
 
-    pub(in crate::subject) fn ids(&self) -> BTreeSet<String> {
+    pub(crate) fn ids(&self) -> BTreeSet<String> {
         self.entries.keys().map(Entry::id).collect()
     }
 

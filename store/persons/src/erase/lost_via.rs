@@ -7,14 +7,10 @@ use tables::schema::Schema;
 
 use super::recognise::Rows;
 use crate::{
-    PrivacyError,
-    map::Map,
-    model::Model,
-    subject::{
-        found::{Found, neighbours},
-        map::SubjectMap,
-    },
+    found::{Found, neighbours},
+    map::SubjectMap,
 };
+use owners::{PrivacyError, map::Map, model::Model};
 
 /// Resolves a map that was `adapted` from the `declared` one, and marks the references that can stand for a lost column.
 pub(super) fn resolve(

@@ -60,11 +60,12 @@ use super::{
     identify::share_identifiers,
     members::{Vacancy, last_owners},
     person::Person,
-    requests::{open_requests, tag},
+    requests::open_requests,
     search::Search,
+    tag::tag,
     tenants::Coverage,
 };
-use crate::{PrivacyError, Problem};
+use owners::{PrivacyError, Problem};
 
 /// Changes to one database.
 #[derive(Clone, Debug, Default)]

@@ -15,10 +15,8 @@ use store::Store;
 use tables::database::{Description, Engines, Location};
 
 use super::list::{Entry, source_tag, tag};
-use crate::{
-    PrivacyError,
-    subject::{StoredMap, failure},
-};
+use crate::{StoredMap, failure};
+use owners::PrivacyError;
 
 /// Facts about the snapshots of a database, for homes that do not know the addresses of their sources.
 #[derive(Default, Serialize, Deserialize)]

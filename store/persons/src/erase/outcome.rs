@@ -21,17 +21,17 @@ use super::{
     text_indexes,
 };
 use crate::{
+    TenantName, TenantScope,
+    found::Found,
+    map::{adapted, kept, table_names},
+    person::{self, Person},
+    search::{Search, all_columns},
+};
+use owners::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
     model::names::emails,
-    subject::{
-        TenantName, TenantScope,
-        found::Found,
-        map::{adapted, kept, table_names},
-        person::{self, Person},
-        search::{Search, all_columns},
-    },
     subset::edges::ABSENT,
 };
 

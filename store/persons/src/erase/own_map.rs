@@ -5,13 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
-use crate::{
-    PrivacyError,
-    map::Map,
-    model::Model,
-    subject::{TenantName, failure, found::Found, search::Search, tenants::twins},
-    subset::schemas::Schemas,
-    toml_file::from_toml,
+use crate::{TenantName, failure, found::Found, search::Search, tenants::twins};
+use owners::{
+    PrivacyError, map::Map, model::Model, subset::schemas::Schemas, toml_file::from_toml,
 };
 
 /// Keys of a map that list tables, and those that list columns.

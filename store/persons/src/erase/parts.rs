@@ -3,14 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    PrivacyError,
-    subject::{
-        found::{Found, neighbours},
-        person::{self, Person},
-        search::{Positions, Search},
-    },
-    subset::RowSet,
+    found::{Found, neighbours},
+    person::{self, Person},
+    search::{Positions, Search},
 };
+use owners::{PrivacyError, subset::RowSet};
 
 /// Returns the references to a person that the rows of the tenant of a limited search contain.
 pub(super) fn visible_part(search: &mut Search<'_>, found: &Found) -> Result<Person, PrivacyError> {

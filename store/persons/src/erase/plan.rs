@@ -14,16 +14,12 @@ use tables::{
 
 use super::{Action, Step, blank::Columns};
 use crate::{
-    PrivacyError,
-    input::Row,
-    subject::{
-        found::{Found, neighbours},
-        map::{SubjectMap, TableRule, Treatment},
-        person,
-        search::Search,
-    },
-    subset::RowSet,
+    found::{Found, neighbours},
+    map::{SubjectMap, TableRule, Treatment},
+    person,
+    search::Search,
 };
+use owners::{PrivacyError, input::Row, subset::RowSet};
 
 /// Ground of the rows that stay in the tenant of the request, and not only in others.
 const BOUND_GROUND: &str = "they belong to this tenant and to another";

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::{schema::Table, values::TypeKind};
 
 use crate::{
+    evidence,
+    person::{self, Digest, KnownRow, Person},
+    search::{Search, all_columns},
+};
+use owners::{
     PrivacyError,
     input::{Input, Row},
-    subject::{
-        evidence,
-        person::{self, Digest, KnownRow, Person},
-        search::{Search, all_columns},
-    },
 };
 
 /// Rows by their table and their position.

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use super::transaction::Survey;
 use crate::{
+    found::neighbours,
+    person::{self, Person},
+    search::{Search, all_columns},
+};
+use owners::{
     PrivacyError, Problem,
     detect::column::Category,
     model::names::{category, describes_person},
-    subject::{
-        found::neighbours,
-        person::{self, Person},
-        search::{Search, all_columns},
-    },
     subset::RowSet,
 };
 

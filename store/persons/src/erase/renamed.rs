@@ -4,11 +4,8 @@ use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
 use super::{delivered::Note, entry_map, list::Erasure, origin::Exports};
-use crate::{
-    PrivacyError,
-    subject::{map::Treatment, search::Search},
-    toml_file::from_toml,
-};
+use crate::{map::Treatment, search::Search};
+use owners::{PrivacyError, toml_file::from_toml};
 
 /// Table as some deliveries have it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

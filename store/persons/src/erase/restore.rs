@@ -29,11 +29,8 @@ use super::{
     outcome::{Outcome, Rules},
     recognise::Rows,
 };
-use crate::{
-    PrivacyError,
-    input::Input,
-    subject::{failure, person::Person},
-};
+use crate::{failure, person::Person};
+use owners::{PrivacyError, input::Input};
 
 /// Persons who were erased with the same rules, so that one search finds them all.
 #[derive(Default)]

@@ -5,12 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-pub(super) use crate::person_columns::{Kind, PersonColumns, Shape};
-use crate::{
-    PrivacyError,
-    input::Row,
-    subject::person::{self, Digest},
-};
+use crate::person::{self, Digest};
+pub(super) use owners::person_columns::{Kind, PersonColumns, Shape};
+use owners::{PrivacyError, input::Row};
 
 /// The tables with notes in the deliveries from one database.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

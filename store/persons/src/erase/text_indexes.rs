@@ -9,10 +9,10 @@ use tables::{
 };
 
 use super::{outcome::Edits, recognise::Rows};
-use crate::{
+use crate::search::all_columns;
+use owners::{
     PrivacyError,
     input::{Input, Row},
-    subject::search::all_columns,
 };
 
 /// Length in bytes from which a text of one row identifies its copy: inside a text with the key of that row, and anywhere as a whole.

@@ -13,17 +13,14 @@ use super::{
     large_objects, outcome::Edits, plan::Plan, remains::Remains, text_indexes,
 };
 use crate::{
-    PrivacyError, Problem,
-    subject::{
-        StoredMap, TenantName, TenantScope, failure,
-        files::Files,
-        found::Found,
-        person::{self, Person},
-        search::Search,
-        traces::Traces,
-    },
-    subset::RowSet,
+    StoredMap, TenantName, TenantScope, failure,
+    files::Files,
+    found::Found,
+    person::{self, Person},
+    search::Search,
+    traces::Traces,
 };
+use owners::{PrivacyError, Problem, subset::RowSet};
 
 /// Maximum number of times that rows are changed in one transaction. Triggers can copy deleted rows to other tables.
 const ROUNDS_MAX: usize = 3;

@@ -10,15 +10,15 @@ use tables::schema::{Schema, Table};
 
 use super::{entry_map, held::Reach, list::Erasure, origin::Exports};
 use crate::{
+    evidence,
+    found::Found,
+    person::{self, KnownRow, Person},
+    search::{Search, all_columns},
+};
+use owners::{
     PrivacyError,
     map::{Map, Owner},
     person_columns::may_be_reused,
-    subject::{
-        evidence,
-        found::Found,
-        person::{self, KnownRow, Person},
-        search::{Search, all_columns},
-    },
     toml_file::from_toml,
 };
 

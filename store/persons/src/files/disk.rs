@@ -12,21 +12,22 @@ use snapshot::disk::dirs::Root;
 use system::{Directory, FileKind, names};
 
 use super::{Files, pattern::Target};
-use crate::{PrivacyError, subject::folder::cannot};
+use crate::folder::cannot;
+use owners::PrivacyError;
 
 /// A file of the person, or a directory that holds such files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(in crate::subject) struct OwnFile {
+pub(crate) struct OwnFile {
     root: OsString,
     relative: OsString,
-    pub(in crate::subject) kind: Kind,
+    pub(crate) kind: Kind,
     /// A row has the whole name, so no wildcard found the file.
-    pub(in crate::subject) is_exact: bool,
+    pub(crate) is_exact: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::subject) enum Kind {
+pub(crate) enum Kind {
     File,
     Directory,
     /// A symbolic link, something behind one, or a special file.
@@ -34,20 +35,20 @@ pub(in crate::subject) enum Kind {
 }
 
 impl OwnFile {
-    pub(in crate::subject) fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         self.root().join(&self.relative)
     }
 
-    pub(in crate::subject) fn root(&self) -> &Path {
+    pub(crate) fn root(&self) -> &Path {
         Path::new(&self.root)
     }
 
-    pub(in crate::subject) fn relative(&self) -> &Path {
+    pub(crate) fn relative(&self) -> &Path {
         Path::new(&self.relative)
     }
 
     /// Opens a regular file, and returns it with its size.
-    pub(in crate::subject) fn open(&self) -> io::Result<(File, u64)> {
+    pub(crate) fn open(&self) -> io::Result<(File, u64)> {
         let (directory, name) =
             Root::open(self.root())?.parent(self.relative.as_encoded_bytes())?;
         let file = directory.open_file(name)?;
@@ -58,7 +59,7 @@ impl OwnFile {
     }
 
     /// Returns the kind of the file as it is now, or `None` if it is gone. Fails if the directory of the pattern is gone.
-    pub(in crate::subject) fn current(&self) -> io::Result<Option<Kind>> {
+    pub(crate) fn current(&self) -> io::Result<Option<Kind>> {
         kind(&mut Root::open(self.root())?, self.root(), self.relative())
     }
 
@@ -81,7 +82,7 @@ impl OwnFile {
 }
 
 /// Deletes files durably, and their directories if these are then empty. Returns the files that stay, each with the cause.
-pub(in crate::subject) fn delete(files: &Files) -> Vec<(OwnFile, io::Error)> {
+pub(crate) fn delete(files: &Files) -> Vec<(OwnFile, io::Error)> {
     let failed = files
         .values()
         .rev()

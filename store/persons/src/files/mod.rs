@@ -16,7 +16,7 @@ pub(super) use self::{
     pattern::{Pattern, TablePattern},
 };
 use super::{StoredMap, found::Found, search::Search};
-use crate::{PrivacyError, Problem, subset::RowSet};
+use owners::{PrivacyError, Problem, subset::RowSet};
 
 /// Files by their absolute paths.
 pub(super) type Files = BTreeMap<PathBuf, OwnFile>;

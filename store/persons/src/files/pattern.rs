@@ -10,19 +10,15 @@ use globset::{GlobBuilder, GlobMatcher};
 use serde::{Deserialize, Serialize};
 use tables::schema::Table;
 
-use crate::{
-    PrivacyError, Problem,
-    input::Row,
-    path_field::Field,
-    subject::{search::Search, tenants::Tenants},
-};
+use crate::{search::Search, tenants::Tenants};
+use owners::{PrivacyError, Problem, input::Row, path_field::Field};
 
 const WILDCARDS: [char; 4] = ['*', '?', '[', '\\'];
 
 /// Pattern whose directory does not depend on the working directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(in crate::subject) struct Pattern {
+pub(crate) struct Pattern {
     /// The directory before the first special character as it is written, with its slash.
     start: String,
     rest: String,
@@ -32,13 +28,13 @@ pub(in crate::subject) struct Pattern {
 }
 
 /// A pattern for one table or partition.
-pub(in crate::subject) struct TablePattern {
-    pub(in crate::subject) pattern: Pattern,
-    pub(in crate::subject) table: usize,
+pub(crate) struct TablePattern {
+    pub(crate) pattern: Pattern,
+    pub(crate) table: usize,
     /// The pattern is among the `uploads` of a plan.
-    pub(in crate::subject) is_upload: bool,
+    pub(crate) is_upload: bool,
     /// The files are no person's, and stay even if her rows name them too.
-    pub(in crate::subject) only_protects: bool,
+    pub(crate) only_protects: bool,
     pieces: Vec<Piece>,
 }
 
@@ -71,7 +67,7 @@ pub(super) struct Glob {
 }
 
 impl Pattern {
-    pub(in crate::subject) fn new(text: &str) -> Result<Self, Problem> {
+    pub(crate) fn new(text: &str) -> Result<Self, Problem> {
         let plain = text
             .split(|c| c == '{' || WILDCARDS.contains(&c))
             .next()
@@ -100,12 +96,12 @@ impl Pattern {
         })
     }
 
-    pub(in crate::subject) fn root(&self) -> &Path {
+    pub(crate) fn root(&self) -> &Path {
         Path::new(&self.root)
     }
 
     /// Returns the directory with and without its symbolic links.
-    pub(in crate::subject) fn roots(&self) -> [PathBuf; 2] {
+    pub(crate) fn roots(&self) -> [PathBuf; 2] {
         [&self.absolute, &self.root].map(|path| Path::new(path).components().collect())
     }
 
@@ -184,7 +180,7 @@ impl Pattern {
 
 impl TablePattern {
     /// Returns the pattern without its directory, with the table in each name, and with a wildcard for the tenant.
-    pub(in crate::subject) fn below_root(&self, table: &Table) -> String {
+    pub(crate) fn below_root(&self, table: &Table) -> String {
         let mut fields = self.pattern.rest.split('{').skip(1);
         let texts = self.pieces.iter().map(|piece| {
             if let Piece::Text(text) = piece {
@@ -204,7 +200,7 @@ impl TablePattern {
         texts.collect()
     }
 
-    pub(in crate::subject) fn columns(&self) -> Vec<usize> {
+    pub(crate) fn columns(&self) -> Vec<usize> {
         let columns = self.pieces.iter().filter_map(|piece| match piece {
             Piece::Column(column, _) => Some(*column),
             _ => None,

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use tables::schema::Schema;
 
 use super::{PersonalTable, Treatment, all_references, referring_columns};
-use crate::{PrivacyError, map::Map};
+use owners::{PrivacyError, map::Map};
 
 /// Changes the proposed rules in a map that was `adapted` from the `declared` one. Returns the positions of their tables.
-pub(in crate::subject) fn lend_rules(
+pub(crate) fn lend_rules(
     declared: &Map,
     adapted: &mut Map,
     schema: &Schema,

@@ -14,9 +14,9 @@ use tables::schema::{Schema, Table};
 
 pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
 
-pub use crate::map::PersonalTable;
-pub(super) use crate::map::Treatment;
-use crate::{
+pub use owners::map::PersonalTable;
+pub(super) use owners::map::Treatment;
+use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
     map::{Map, OwnerLine, Reference, ResolvedMap, Role, has_values},
@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// Positions of tables, each with that of a column.
-pub(super) use crate::person_columns::{all_references, referring_columns};
+pub(super) use owners::person_columns::{all_references, referring_columns};
 
 type Columns = BTreeSet<(usize, usize)>;
 

@@ -8,7 +8,7 @@ use super::{
     PersonalTable, StoredMap,
     propose::{Records, propose},
 };
-use crate::{
+use owners::{
     PrivacyError,
     map::{Map, Owner},
     model::Model,
@@ -44,7 +44,7 @@ impl StoredMap {
     }
 
     /// Iterates over the patterns in the map of the home and in that of the plan. The former can start at the folder of the map.
-    pub(in crate::subject) fn uploads(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn uploads(&self) -> impl Iterator<Item = String> {
         let folder = self.path.parent().unwrap_or(&self.path);
         let own = self
             .map
@@ -58,10 +58,7 @@ impl StoredMap {
     }
 
     /// Returns the tables whose rules were proposed without the plan, and would delete what its map gives to tenants.
-    pub(in crate::subject) fn outdated_rules(
-        &self,
-        schema: &Schema,
-    ) -> Result<BTreeSet<String>, PrivacyError> {
+    pub(crate) fn outdated_rules(&self, schema: &Schema) -> Result<BTreeSet<String>, PrivacyError> {
         if self.plan.is_none() {
             return Ok(BTreeSet::new());
         }

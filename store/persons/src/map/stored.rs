@@ -20,13 +20,13 @@ use super::{
     propose::{Records, propose},
     table_names, unclassified,
 };
-use crate::{
+use crate::{failure, folder};
+use owners::{
     PrivacyError, Problem,
     error::printable,
     input::Input,
     map::{DeclaredReference, Map},
     model::{Model, Open},
-    subject::{failure, folder},
     toml_file::read_file,
 };
 
@@ -47,9 +47,9 @@ pub struct StoredMap {
     pub given: Option<String>,
     pub map: Map,
     /// Map that [`StoredMap::follow`] has added to `map`, but not to `text`.
-    pub(in crate::subject) plan: Option<Map>,
-    pub(in crate::subject) text: String,
-    pub(in crate::subject) engines: &'static dyn Engines,
+    pub(crate) plan: Option<Map>,
+    pub(crate) text: String,
+    pub(crate) engines: &'static dyn Engines,
 }
 
 /// Facts about tables that the operator adds to the proposal.
@@ -242,7 +242,7 @@ impl StoredMap {
     }
 
     /// Returns true if the map has persons, but no column that names one.
-    pub(in crate::subject) fn lacks_identifiers(&self) -> bool {
+    pub(crate) fn lacks_identifiers(&self) -> bool {
         let mut rules = self.map.personal.values();
         rules.len() > 0 && rules.all(|rule| rule.identifiers.is_empty())
     }
@@ -254,7 +254,7 @@ impl StoredMap {
     }
 
     /// Returns the address to connect with. A variable counts only while it names the database of the map.
-    pub(in crate::subject) fn address(&self) -> String {
+    pub(crate) fn address(&self) -> String {
         let identity = |address: &str| self.engines.locate(address).ok().map(|own| own.identity);
         let of_variable = self.map.variable.iter().map(|name| format!("env:{name}"));
         let mut addresses = self.given.iter().cloned().chain(of_variable);
@@ -282,7 +282,7 @@ impl StoredMap {
         Ok(())
     }
 
-    pub(in crate::subject) fn resolve(&self, schema: &Schema) -> Result<SubjectMap, PrivacyError> {
+    pub(crate) fn resolve(&self, schema: &Schema) -> Result<SubjectMap, PrivacyError> {
         self.map.check_personal(schema)?;
         SubjectMap::resolve(&self.map, schema)
     }

@@ -3,7 +3,8 @@ use rusqlite::Connection;
 use snapshot::home::{Home, InitOptions};
 
 use super::{Decisions, StoredMap, classification};
-use crate::{map::Map, tests::assert_parts};
+use crate::tests::assert_parts;
+use owners::map::Map;
 
 /// Returns a line for each table that the proposal for a schema classifies or leaves out.
 fn proposal(schema: &str, plan: Option<&Map>) -> String {

@@ -4,20 +4,17 @@ use snapshot::{clock, home::Home};
 use zeroize::Zeroizing;
 
 use super::{Register, Request, RequestKind, Requester, requests_unchecked, tag};
-use crate::{
-    PrivacyError,
-    spelling::letters::equivalents,
-    subject::{PersonalData, TenantName, TenantScope, Who, tenants::Coverage},
-};
+use crate::{PersonalData, TenantName, TenantScope, Who, tenants::Coverage};
+use owners::{PrivacyError, spelling::letters::equivalents};
 
 /// Progress of an erasure.
-pub(in crate::subject) struct ErasureState {
+pub(crate) struct ErasureState {
     /// Ids of its entries in the list of erasures.
-    pub(in crate::subject) entries: Vec<String>,
-    pub(in crate::subject) unfinished: Zeroizing<String>,
+    pub(crate) entries: Vec<String>,
+    pub(crate) unfinished: Zeroizing<String>,
     /// `unfinished` includes the work that earlier runs left.
-    pub(in crate::subject) includes_earlier: bool,
-    pub(in crate::subject) is_complete: bool,
+    pub(crate) includes_earlier: bool,
+    pub(crate) is_complete: bool,
 }
 
 impl Register<'_> {
@@ -37,7 +34,7 @@ impl Register<'_> {
     }
 
     /// Records the beginning of an erasure in the open requests that it answers, or else in a new one. Returns their ids.
-    pub(in crate::subject) fn begin_erasure(
+    pub(crate) fn begin_erasure(
         &mut self,
         who: &Who,
         coverage: &Coverage,
@@ -54,7 +51,7 @@ impl Register<'_> {
     }
 
     /// Closes the requests of an erasure if it is complete, and otherwise replaces the record of its unfinished work.
-    pub(in crate::subject) fn update_erasure(
+    pub(crate) fn update_erasure(
         &mut self,
         ids: &[u64],
         state: &ErasureState,
@@ -109,7 +106,7 @@ pub fn open_request(
 }
 
 /// Returns the open requests of a person that a command for some tenants answers.
-pub(in crate::subject) fn open_requests(
+pub(crate) fn open_requests(
     home: &Home,
     kind: RequestKind,
     who: &Who,

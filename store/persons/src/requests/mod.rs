@@ -8,7 +8,6 @@ use data_encoding::BASE64;
 use jiff::{Timestamp, ToSpan, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 use snapshot::{clock, home::Home, keys::Identities};
-use zeroize::Zeroizing;
 
 pub use self::answer::open_request;
 pub(super) use self::answer::{ErasureState, open_requests};
@@ -17,7 +16,8 @@ use super::{
     folder::{self, Lock},
     refusal,
 };
-use crate::{PrivacyError, Problem, Reason};
+use crate::tag::tag;
+use owners::{PrivacyError, Problem, Reason};
 
 const FILE: &str = "requests.json";
 /// Months to answer a request, and the months after an extension: GDPR, article 12(3).
@@ -274,13 +274,6 @@ impl<'a> Register<'a> {
         let json = serde_json::to_vec_pretty(&self.requests).expect("plain structures serialize");
         self.lock.write(&folder::path(self.home, FILE), &json)
     }
-}
-
-/// Returns a keyed hash of the name of a person.
-pub(super) fn tag(home: &Home, who: &str) -> String {
-    let key = home.node_key().derive_secret(b"souverain 1 data subjects");
-    let key = Zeroizing::new(key.expect("the key of a node is an Ed25519 key"));
-    blake3::keyed_hash(&key, who.to_lowercase().as_bytes()).to_string()
 }
 
 fn decrypt(text: &str, identities: &Identities) -> Option<String> {

@@ -1,4 +1,4 @@
-//! iroh-blobs as the other side of `bench/network.py`: one blob from store to store, durable at the end.
+//! iroh-blobs as the other side of `tests/bench/network.py`: one blob from store to store, durable at the end.
 //!
 //! `serve STORE HOST FILE` imports a file, prints `ID ADDRESS HASH`, and serves until standard input
 //! ends. `fetch STORE HOST ID ADDRESS HASH` fetches it. Nothing is looked up or relayed.

@@ -8,7 +8,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let found: usize = text
         .lines()
-        .map(|line| privacy::detect::find(line).len())
+        .map(|line| owners::detect::find(line).len())
         .sum();
     println!("{} {found}", began.elapsed().as_secs_f64());
     Ok(())

@@ -1,4 +1,4 @@
-//! Runs libFuzzer on the target in `FUZZ_TARGET`. `fuzz/run` starts this program.
+//! Runs libFuzzer on the target in `FUZZ_TARGET`. `tests/fuzz/run` starts this program.
 #![no_main]
 
 use std::sync::LazyLock;

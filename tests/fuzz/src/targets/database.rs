@@ -1,6 +1,6 @@
 //! Schema and rows of a database in a snapshot, as `anonymize` reads them. A zero byte separates the SQL from the rows.
 
-use privacy::{anonymize::Plan, draft::draft, rules::Rules};
+use masking::{anonymize::Plan, draft::draft, rules::Rules};
 use protocol::manifest::{Column, Engine, SourceMeta};
 use snapshot::{progress::Progress, source::SourceError};
 use tables::{database::{Database, Description, LineVisitor, Scan}, rows::TableDescription};

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use privacy::tenant::{Division, FrameReader};
+use owners::tenant::{Division, FrameReader};
 
 struct Frames<I>(I);
 

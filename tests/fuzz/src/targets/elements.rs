@@ -1,6 +1,6 @@
 //! Arrays, ranges and `hstore` of PostgreSQL as text.
 
-use privacy::schema::{Array, Timeline, hstore};
+use owners::schema::{Array, Timeline, hstore};
 
 pub(crate) fn run(input: &[u8]) {
     let text = String::from_utf8_lossy(input);

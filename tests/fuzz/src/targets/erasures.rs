@@ -1,6 +1,6 @@
 //! Lists of erasures: a parsed list is encoded to the same bytes. Notes of delivered persons: any bytes can be split.
 
-use privacy::subject::{DeliveredPersons, ErasureList};
+use persons::{DeliveredPersons, ErasureList};
 
 pub(crate) fn run(bytes: &[u8]) {
     let len = DeliveredPersons::whole_len(bytes);

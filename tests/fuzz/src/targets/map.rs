@@ -1,5 +1,5 @@
 //! The map of a database.
 
 pub(crate) fn run(input: &[u8]) {
-    let _ = privacy::map::Map::parse(&String::from_utf8_lossy(input), "map.toml".as_ref());
+    let _ = owners::map::Map::parse(&String::from_utf8_lossy(input), "map.toml".as_ref());
 }

@@ -1,6 +1,6 @@
 //! Password hashes in a database, one in each line.
 
-use privacy::transform::PasswordFormat;
+use masking::transform::PasswordFormat;
 
 pub(crate) fn run(input: &[u8]) {
     for hash in String::from_utf8_lossy(input).lines() {

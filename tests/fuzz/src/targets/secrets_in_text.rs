@@ -1,6 +1,7 @@
 //! Values with secrets in them: a URL, YAML, serialised PHP, JSON, or the binary JSON of SQLite.
 
-use privacy::{json::Json, jsonb, subject::text_without_secrets};
+use owners::{json::Json, jsonb};
+use persons::text_without_secrets;
 
 pub(crate) fn run(input: &[u8]) {
     if let Some(json) = jsonb::decode(input) {

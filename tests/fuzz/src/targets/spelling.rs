@@ -1,6 +1,6 @@
 //! Dates and numbers as people write them. Each line is a value of one column.
 
-use privacy::spelling::{DateChange, DateStyle, NumberStyle};
+use owners::spelling::{DateChange, DateStyle, NumberStyle};
 
 pub(crate) fn run(input: &[u8]) {
     let text = String::from_utf8_lossy(input);

@@ -1,6 +1,6 @@
 //! A pattern for uploads and, after a newline, the value of its columns.
 
-use privacy::tenant::FilePattern;
+use owners::tenant::FilePattern;
 
 pub(crate) fn run(input: &[u8]) {
     let text = String::from_utf8_lossy(input);

@@ -1,6 +1,7 @@
 //! Text in a value: JSON, JSON paths, structured identifiers, and the decoders of the leak check.
 
-use privacy::{detect, json::{Json, JsonPath}, leak};
+use owners::{detect, json::{Json, JsonPath}};
+use masking::leak;
 
 pub(crate) fn run(input: &[u8]) {
     let text = String::from_utf8_lossy(input);

@@ -107,5 +107,5 @@ impl Drop for Machine {
 }
 
 pub(super) fn cross() -> Command {
-    child::command(Path::new(env!("CARGO_MANIFEST_DIR")).join("../tools/cross"))
+    child::command(Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/cross"))
 }

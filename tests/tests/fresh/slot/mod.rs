@@ -9,8 +9,8 @@ mod server;
 
 use std::{error::Error, iter, sync::Arc, time::Duration};
 
+use owners::{PrivacyError, map::Map, subset::Request, tenant::changes::Marks};
 use postgres::Client;
-use privacy::{PrivacyError, map::Map, subset::Request, tenant::changes::Marks};
 use snapshot::progress::Progress;
 use souverain_tests::postgres::PostgresServer;
 use tables::database::feed::FeedOptions;

@@ -1,6 +1,6 @@
 //! A slot finds the foreign keys that a session without checks has broken, and no others.
 
-use privacy::tenant::BrokenKeys;
+use owners::tenant::BrokenKeys;
 
 use super::{Follower, server_with_notes};
 

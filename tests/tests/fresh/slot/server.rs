@@ -2,7 +2,7 @@
 
 use std::{thread, time::Duration};
 
-use privacy::subset::Request;
+use owners::subset::Request;
 
 use super::{Follower, cause, marks, options, server_with_notes, wait_for};
 

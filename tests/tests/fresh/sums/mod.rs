@@ -3,7 +3,7 @@
 mod engines;
 pub(super) mod random;
 
-use privacy::{
+use owners::{
     map::Map,
     subset::{ForeignRows, Request},
     tenant::{Division, changes::Sums},

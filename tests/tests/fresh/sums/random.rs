@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use fastrand::Rng;
-use privacy::{
+use owners::{
     subset::{ForeignRows, Request},
     tenant::changes::Sums,
 };

@@ -1,4 +1,4 @@
-//! Compares the servers and the nodes with the model. Each message begins with the invariant of `CONTRIBUTING.md` that is broken.
+//! Compares the servers and the nodes with the model. Each message begins with the invariant of `docs/contributing.md` that is broken.
 
 use std::{collections::BTreeMap, fs};
 

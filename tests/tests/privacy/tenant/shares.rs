@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use ::privacy::{
+use ::owners::{
     map::Map,
     subset::Request,
     tenant::{Division, EachTenant, TenantSource},
@@ -109,7 +109,7 @@ impl Application {
                 &each,
                 &ids,
                 wanted,
-                &privacy::tenant::BrokenKeys::default(),
+                &owners::tenant::BrokenKeys::default(),
                 progress,
             ),
             None => Division::read(database, request, &each, &ids, progress),

@@ -1,4 +1,4 @@
-//! The vectors of `docs/round-format.md`, and the size of a proof. `web/tests/rounds.test.js` reads the same files.
+//! The vectors of `docs/round-format.md`, and the size of a proof. `agent/web/tests/rounds.test.js` reads the same files.
 
 mod example;
 mod make;

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from unittest.mock import patch
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 FILES = {
     "Cargo.toml": '[workspace]\nresolver = "3"\nmembers = ["one"]',
     "one/Cargo.toml": '[package]\nname = "souverain"\nedition = "2024"\n[features]\ndev = []',
@@ -32,8 +32,8 @@ FILES = {
         #[test] #[ignore] fn child() { run("child") }""",
     "tests/parts/more.txt": "# Comment\none/src:fur*",
     "tests/parts/long.txt": "one/src:sized\none/src:slow",
-    "tools/runner/debian.txt": "# None",
-    "web/build": "#!/bin/sh",
+    "tests/tools/runner/debian.txt": "# None",
+    "agent/web/build": "#!/bin/sh",
     "tests/go/build": "#!/bin/sh",
 }
 
@@ -41,7 +41,7 @@ FILES = {
 class Runner(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.copytree(ROOT / "tools/runner", self.folder / "tools/runner")
+        shutil.copytree(ROOT / "tests/tools/runner", self.folder / "tests/tools/runner")
         for name, text in FILES.items():
             self.write(name, text)
         shutil.copy(ROOT / "tests/run", self.folder / "tests")
@@ -88,7 +88,7 @@ class Runner(unittest.TestCase):
         assert "These did not end: quick\n" in output, output
 
     def test_failure_counts_if_it_cannot_be_printed(self):
-        results = runpy.run_path(str(ROOT / "tools/runner/results.py"))["Results"]()
+        results = runpy.run_path(str(ROOT / "tests/tools/runner/results.py"))["Results"]()
         with patch("builtins.print", side_effect=OSError), suppress(OSError):
             results.fail("quick", "panicked")
         assert results.failed == ["quick"]

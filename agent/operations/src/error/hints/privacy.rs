@@ -1,6 +1,6 @@
 //! Hints for errors of selecting and masking rows.
 
-use privacy::{PrivacyError, Problem, Reason};
+use owners::{PrivacyError, Problem, Reason};
 
 use crate::{
     ErrorCode,

@@ -195,7 +195,7 @@ impl Explain for SourceError {
         match self {
             Self::Snapshot(error) => error.advice(),
             // The crate of the sources does not know this type.
-            Self::Rows(error) => (error.downcast_ref().map(privacy::PrivacyError::advice))
+            Self::Rows(error) => (error.downcast_ref().map(owners::PrivacyError::advice))
                 .or_else(|| (error.downcast_ref()).map(connectors::document::DocumentError::advice))
                 .unwrap_or(NO_HINT),
             Self::Unknown(_) => usage(SOURCES),
@@ -226,7 +226,7 @@ impl Explain for SourceError {
         match self {
             Self::Snapshot(error) => error.code(),
             Self::Io { cause, .. } => cause.code(),
-            Self::Rows(error) => match error.downcast_ref::<privacy::PrivacyError>() {
+            Self::Rows(error) => match error.downcast_ref::<owners::PrivacyError>() {
                 Some(error) => error.code(),
                 None => error
                     .downcast_ref()

@@ -6,7 +6,7 @@ use delivery::{
     account::{Binding, BoundRow, RowChange, tenure},
     roster::Tenant,
 };
-use privacy::tenant::{Census, Likeness, RowMark, RowState};
+use owners::tenant::{Census, Likeness, RowMark, RowState};
 use snapshot::clock::now_ms;
 
 /// Time by which an operator may add a tenant before its row exists. No time zone has this offset.

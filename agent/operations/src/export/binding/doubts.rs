@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use privacy::tenant::{Census, Likeness};
+use owners::tenant::{Census, Likeness};
 
 use super::Bound;
 use crate::{Error, Session, text};

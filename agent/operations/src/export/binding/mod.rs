@@ -11,12 +11,12 @@ mod successor;
 use std::{collections::BTreeMap, path::Path};
 
 use delivery::account::{Binding, State, tenure};
-use privacy::{
+use owners::{
     map::Map,
-    subject::TenantName,
     subset::Request,
     tenant::{Census, CensusRequest, EachTenant, RowMark, RowState},
 };
+use persons::TenantName;
 use tables::database::Database;
 
 pub(crate) use self::{

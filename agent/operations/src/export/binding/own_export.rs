@@ -1,7 +1,7 @@
 //! Checks that an export with `--tenant` in a hosted home selects the customer of that home.
 
 use delivery::account::{Binding, State};
-use privacy::{
+use owners::{
     subset::Request,
     tenant::{Census, CensusRequest, EachTenant, Likeness, source_identity},
 };

@@ -12,7 +12,7 @@ use delivery::{
     homes, rollback,
     roster::{LostRow, Roster, Stop, StopKind, Tenant},
 };
-use privacy::tenant::Census;
+use owners::tenant::Census;
 use snapshot::home::Home;
 
 use super::{

@@ -12,7 +12,7 @@ use delivery::{
     account::{Binding, RowChange, RowLoss},
     roster::{LostRow, Roster},
 };
-use privacy::tenant::{RowMark, TenantSource, put_back::RowSample};
+use owners::tenant::{RowMark, TenantSource, put_back::RowSample};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 

@@ -14,7 +14,7 @@ use connectors::{
     database::{StoredDatabase, open_writer},
     is_bucket, may_have_erasures,
 };
-use privacy::{
+use owners::{
     map::Map,
     tenant::{
         FilePattern,

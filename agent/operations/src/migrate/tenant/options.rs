@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use privacy::{subset::Tenant, tenant::FilePattern};
+use owners::{subset::Tenant, tenant::FilePattern};
 
 use crate::put_back::PutBackOptions;
 

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use privacy::tenant::put_back::{Holding, NewKey, Receipt};
+use owners::tenant::put_back::{Holding, NewKey, Receipt};
 use protocol::migration::Content;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, home::Home};

@@ -2,7 +2,7 @@
 
 use std::ptr;
 
-use privacy::tenant::put_back::Receipt;
+use owners::tenant::put_back::Receipt;
 use protocol::{
     manifest::{Stream, StreamKind},
     migration::{Content, Migrated, Omitted},

@@ -10,7 +10,7 @@ use connectors::{
     Buckets, is_bucket,
     tree::{FileContent, SharedFolder, TreeFiles},
 };
-use privacy::{
+use owners::{
     subset::Tenant,
     tenant::{
         FilePattern,

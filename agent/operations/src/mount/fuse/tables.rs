@@ -12,7 +12,7 @@ use std::{
 use cid::Cid;
 use connectors::{PLANNER, plain::TableTarget};
 use fuser::Errno;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use snapshot::{
     home::Home,
     import::{self, Selection},

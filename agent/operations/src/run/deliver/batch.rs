@@ -6,7 +6,7 @@ use std::{
 };
 
 use delivery::roster::Cause;
-use privacy::tenant::FileClaims;
+use owners::tenant::FileClaims;
 use snapshot::clock::now_ms;
 
 use super::{
@@ -61,7 +61,7 @@ enum Verdict {
 pub(super) struct Task {
     version: Version,
     /// Stamp of the last delivery, if it has the same terms and settings.
-    #[serde(with = "privacy::serde_forms::optional_arc")]
+    #[serde(with = "owners::serde_forms::optional_arc")]
     pub(super) last: Option<Arc<Stamp>>,
     /// Terms of the tenant at the start of the round.
     terms: Digest,

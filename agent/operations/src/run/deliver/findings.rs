@@ -1,6 +1,6 @@
 //! Findings that rounds by changes cannot make, from one full pass to the next.
 
-use privacy::tenant::FileIndex;
+use owners::tenant::FileIndex;
 use snapshot::clock::now_ms;
 
 use super::{batch::Batch, turn::Turn};

@@ -11,7 +11,7 @@ use std::{
 
 use delivery::rounds::{Growth, Growths};
 use holders::copies::Settings;
-use privacy::subject::ErasureList;
+use persons::ErasureList;
 use serde::{Deserialize, Serialize};
 use store::{Store, backing};
 

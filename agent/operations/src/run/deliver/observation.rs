@@ -6,10 +6,8 @@ use delivery::{
     roster::{Cause, Tenant},
     rounds::RoundLog,
 };
-use privacy::{
-    subject::ErasureList,
-    tenant::{BrokenKeys, FileClaims, changes::Basis},
-};
+use owners::tenant::{BrokenKeys, FileClaims, changes::Basis};
+use persons::ErasureList;
 use snapshot::{clock::now_ms, home::Home};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::mem;
 
 use delivery::roster::Cause;
-use privacy::tenant::FileClaims;
+use owners::tenant::FileClaims;
 use protocol::manifest::WarningKind;
 
 use super::{

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use privacy::tenant::{BrokenKeys, changes::Basis};
+use owners::tenant::{BrokenKeys, changes::Basis};
 use snapshot::{clock::now_ms, home::Home};
 use tables::database::feed::FeedOptions;
 

@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 
-use privacy::tenant::FileWatch;
+use owners::tenant::FileWatch;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, export::FileHash};
 use system::{Status, access};

@@ -6,7 +6,7 @@
 mod outcome;
 
 use delivery::{account::Binding, roster::Roster};
-use privacy::subject::{Language, PersonalData, Register, Scope};
+use persons::{Language, PersonalData, Register, Scope};
 use protocol::log::entry;
 use serde::{Deserialize, Serialize};
 

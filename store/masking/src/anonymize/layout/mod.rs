@@ -15,11 +15,10 @@ use tables::{
 pub(super) use self::{copy::plan_table, vectors::Vectors};
 use super::columns::ColumnRules;
 use crate::{
-    Problem,
     rules::{Choice, Labels, Rules},
-    schema::Array,
     transform::Transformer,
 };
+use owners::{Problem, schema::Array};
 
 /// Changes to the schema.
 pub(super) struct Layout<'a> {

@@ -6,7 +6,8 @@ use super::{
     Layout,
     copy::{becomes_text, is_dropped},
 };
-use crate::{Problem, anonymize::columns::ColumnRules};
+use crate::anonymize::columns::ColumnRules;
+use owners::Problem;
 
 impl Layout<'_> {
     /// Changes the SQL of a table.

@@ -6,10 +6,10 @@ use tables::{
 };
 
 use crate::{
-    Problem,
     anonymize::columns::ColumnRules,
     transform::{Rebuild, Transformer},
 };
+use owners::Problem;
 
 /// Number of characters that count if the columns are a guess. A vector of more could exceed its limit of 1 MiB.
 const GUESSED_LEN_MAX: usize = 150_000;

@@ -10,7 +10,7 @@ use tables::rows::memory;
 use zeroize::Zeroizing;
 
 use super::format::{Digest, Format, Scheme};
-use crate::{Problem, sort::random_key};
+use owners::{Problem, sort::random_key};
 
 /// Characters of salts. All libraries accept them.
 const ALPHABET: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";

@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 pub use self::format::Format;
 use super::invalid;
-use crate::Problem;
+use owners::Problem;
 
 /// Number of hashes after which further costs reuse the hash of another cost. Each can take seconds.
 const HASHES_MAX: usize = 32;

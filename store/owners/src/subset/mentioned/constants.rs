@@ -13,7 +13,7 @@ use super::{KeyColumns, can_be_key, parts};
 const PASSES: usize = 3;
 
 /// Knows the names that keys have in a schema. These are in lower case, without their schemas.
-pub(crate) struct Constants<'a> {
+pub struct Constants<'a> {
     schema: &'a Schema,
     tenant_columns: HashSet<String>,
     all_columns: HashSet<String>,
@@ -36,7 +36,7 @@ pub(super) fn plain(key: &str) -> String {
 }
 
 impl<'a> Constants<'a> {
-    pub(crate) fn new(schema: &'a Schema, keys: &KeyColumns) -> Self {
+    pub fn new(schema: &'a Schema, keys: &KeyColumns) -> Self {
         let mut names = Self::of_columns(schema, keys);
         let statements = schema.statements().iter();
         let statements = statements.filter(|statement| !statement.defines_columns());
@@ -53,7 +53,7 @@ impl<'a> Constants<'a> {
     }
 
     /// Returns true if a piece has a constant that can be the key of a tenant, and others than that tenant would get the piece.
-    pub(crate) fn has_key(&self, statement: &Statement, piece: &Piece<'_>) -> bool {
+    pub fn has_key(&self, statement: &Statement, piece: &Piece<'_>) -> bool {
         let fits = |text: &String| is_uuid(text) || self.has_numbers && text.parse::<u64>().is_ok();
         let loose = self.loose(statement, piece).into_iter().filter(fits);
         let compared = self.compared(piece).into_iter().map(str::to_owned);

@@ -11,7 +11,7 @@ use tables::{
     values::Type,
 };
 
-pub(crate) use self::constants::Constants;
+pub use self::constants::Constants;
 use self::words::Words;
 use super::columns::{ColumnId, TenantColumns};
 use crate::{
@@ -27,7 +27,7 @@ const SAMPLE_ROWS: u64 = 10_000;
 pub(crate) type MentionedKeys = BTreeMap<String, BTreeSet<String>>;
 
 /// Columns that hold keys of tenants.
-pub(crate) struct KeyColumns {
+pub struct KeyColumns {
     all: Vec<ColumnId>,
     /// Table of tenants, with the column of the id, and then those of other keys.
     tenants: Option<(usize, Vec<usize>)>,
@@ -35,7 +35,7 @@ pub(crate) struct KeyColumns {
 
 impl KeyColumns {
     /// Returns the columns that a map names, and those in `known`.
-    pub(crate) fn declared(schema: &Schema, map: &Map, known: &TenantColumns) -> Self {
+    pub fn declared(schema: &Schema, map: &Map, known: &TenantColumns) -> Self {
         let mut columns = known.clone();
         columns.by_table.resize(schema.tables.len(), None);
         for (table, line) in schema.tables.iter().zip(map.owner_lines(schema)) {
@@ -158,7 +158,7 @@ pub(crate) fn can_be_key(value: &str) -> bool {
 }
 
 /// Returns the words of a text in lower case.
-pub(crate) fn parts(text: &str) -> Vec<String> {
+pub fn parts(text: &str) -> Vec<String> {
     let parts = text.split(|letter: char| !letter.is_alphanumeric());
     parts
         .filter(|part| !part.is_empty())

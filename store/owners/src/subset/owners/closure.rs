@@ -21,8 +21,8 @@ use crate::{
 
 /// Selected rows of which the tenant does not get all columns.
 #[derive(Debug, Default)]
-pub(crate) struct Reduced {
-    pub(crate) listed: RowSet,
+pub struct Reduced {
+    pub listed: RowSet,
     keys: RowSet,
 }
 
@@ -37,7 +37,7 @@ enum Action {
 }
 
 impl Reduced {
-    pub(crate) fn detail(&self, row: u64) -> Detail {
+    pub fn detail(&self, row: u64) -> Detail {
         if self.keys.contains(row) {
             Detail::Keys
         } else if self.listed.contains(row) {

@@ -34,14 +34,14 @@ pub(crate) const DRAFT_HINT: &str = "decide in the map; `souverain plan accept P
 
 /// Table, or some types of its rows, that waits for a decision.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Undecided {
-    pub(crate) table: usize,
-    pub(crate) types: Vec<String>,
-    pub(crate) problem: Problem,
+pub struct Undecided {
+    pub table: usize,
+    pub types: Vec<String>,
+    pub problem: Problem,
 }
 
 impl Undecided {
-    pub(crate) fn table(table: usize, problem: Problem) -> Self {
+    pub fn table(table: usize, problem: Problem) -> Self {
         Self {
             table,
             types: Vec::new(),

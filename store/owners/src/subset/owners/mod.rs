@@ -4,7 +4,7 @@
 //! `[owners]`, each reference owns, and each link brings in its whole parent.
 
 mod closure;
-pub(crate) mod decisions;
+pub mod decisions;
 mod idle;
 mod lines;
 mod persons;
@@ -12,26 +12,26 @@ mod tally;
 mod unfillable;
 pub(crate) mod unowned;
 
-pub(crate) use self::closure::Reduced;
+pub use self::closure::Reduced;
 pub use self::tally::OwnerCount;
-pub(crate) use self::tally::{referrers, unexplained_rows};
+pub use self::tally::{referrers, unexplained_rows};
 use crate::map::{Missing, Owner};
 
 /// Line of one table, with the positions of its columns.
 #[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
-pub(crate) struct TableRule {
+pub struct TableRule {
     /// `None` if the map does not decide.
-    pub(crate) owner: Option<Owner>,
-    pub(crate) missing: Option<Missing>,
+    pub owner: Option<Owner>,
+    pub missing: Option<Missing>,
     /// Columns that a tenant gets of a row that it refers to, but does not own.
-    pub(crate) listed: Option<Vec<usize>>,
+    pub listed: Option<Vec<usize>>,
     /// Columns of `column`, `when` and `via`.
-    pub(crate) owner_columns: Vec<usize>,
+    pub owner_columns: Vec<usize>,
     /// Values of the tenants in a table whose other rows are persons.
-    pub(crate) when: Vec<(usize, String)>,
+    pub when: Vec<(usize, String)>,
     /// Tenant column, with the value that means the same as NULL.
     pub(crate) no_tenant: Option<(usize, String)>,
     /// Rows belong to those that refer to them.
-    pub(crate) is_part: bool,
+    pub is_part: bool,
     pub(crate) is_purged: bool,
 }

@@ -20,7 +20,7 @@ impl Scope {
     }
 
     /// Returns true if the rows of a table are persons or theirs, unless they name a tenant.
-    pub(crate) fn has_persons(&self, table: usize) -> bool {
+    pub fn has_persons(&self, table: usize) -> bool {
         self.owner(table) == Some(Owner::Person) || self.mixes_persons(table)
     }
 

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Returns a warning for each table with rows that the map does not explain. `counts` has their numbers.
-pub(crate) fn unexplained_rows(schema: &Schema, counts: &[u64]) -> Vec<SourceWarning> {
+pub fn unexplained_rows(schema: &Schema, counts: &[u64]) -> Vec<SourceWarning> {
     let tables = schema
         .tables
         .iter()
@@ -30,7 +30,7 @@ pub(crate) fn unexplained_rows(schema: &Schema, counts: &[u64]) -> Vec<SourceWar
 }
 
 /// Returns a caution about the tables with rows that refer to those of another tenant, whose copy lacks them.
-pub(crate) fn referrers(tables: &BTreeSet<&str>) -> Option<String> {
+pub fn referrers(tables: &BTreeSet<&str>) -> Option<String> {
     let names = Vec::from_iter(tables.iter().copied()).join(", ");
     (!names.is_empty()).then(|| format!("rows of a tenant have children that its copy lacks, because they belong to another tenant: {names}; `joint` in the map gives such rows to both"))
 }
@@ -46,7 +46,7 @@ pub struct OwnerCount {
 
 impl OwnerCount {
     /// Lets `count` add the rows of each partition.
-    pub(crate) fn of_tables(
+    pub fn of_tables(
         schema: &Schema,
         scope: &Scope,
         mut count: impl FnMut(&Table, &mut BTreeMap<&'static str, u64>) -> Result<(), PrivacyError>,
@@ -193,7 +193,7 @@ impl Subset {
     }
 
     /// Returns all that the tenant lacks of the database. It names no table of another tenant.
-    pub(crate) fn omissions(&self, schema: &Schema) -> Vec<Omission> {
+    pub fn omissions(&self, schema: &Schema) -> Vec<Omission> {
         let below_others = self.below_others();
         let mut found = BTreeMap::<(OmissionKind, &str), (BTreeSet<String>, u64)>::new();
         let mut add = |kind, name, items: &mut dyn Iterator<Item = &str>, count| {

@@ -30,7 +30,7 @@ pub(crate) struct Code {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Doubt {
+pub enum Doubt {
     Credential,
     TenantKey,
 }

@@ -1,6 +1,6 @@
 //! Removes from the schema of a copy what a tenant must not learn: the schemas and partitions of others, global counts, and some code.
 
-pub(crate) mod code;
+pub mod code;
 mod conditions;
 mod credentials;
 mod defaults;
@@ -21,7 +21,7 @@ use tables::{
     schema::{Edit, Schema, Table},
 };
 
-pub(crate) use self::{removals::RemovalCache, sequences::Sequences};
+pub use self::{removals::RemovalCache, sequences::Sequences};
 use self::{removals::Removals, withheld::Withheld};
 use crate::{
     PrivacyError, Problem,
@@ -36,10 +36,10 @@ use crate::{
 
 /// Changes to the schema of a copy.
 #[derive(Debug, Default)]
-pub(crate) struct Concealment {
+pub struct Concealment {
     /// Edits of the SQL. They remove the values of all sequences.
-    pub(crate) edits: Vec<Edit>,
-    pub(crate) sequences: Sequences,
+    pub edits: Vec<Edit>,
+    pub sequences: Sequences,
     hidden: Hidden,
     code: Withheld,
 }
@@ -60,7 +60,7 @@ struct Hidden {
 
 impl Concealment {
     /// Finds the changes. Takes the tables of other tenants out of the selection.
-    pub(crate) fn new(
+    pub fn new(
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
@@ -131,7 +131,7 @@ impl Concealment {
     }
 
     /// Returns the record that tells the tenant of the code that it lacks.
-    pub(crate) fn omission(&self) -> Option<Omission> {
+    pub fn omission(&self) -> Option<Omission> {
         (!self.code.labels.is_empty()).then(|| Omission {
             kind: OmissionKind::Code,
             name: String::new(),
@@ -141,14 +141,14 @@ impl Concealment {
     }
 
     /// Removes the foreign keys to the tables of other tenants, and withheld code, from the descriptions for the manifest.
-    pub(crate) fn remove_keys(&self, schema: &mut Schema) {
+    pub fn remove_keys(&self, schema: &mut Schema) {
         for (table, description) in self.descriptions(schema) {
             schema.tables[table].description = description;
         }
     }
 
     /// Returns the descriptions that [`Concealment::remove_keys`] changes, by table.
-    pub(crate) fn descriptions(&self, schema: &Schema) -> BTreeMap<usize, TableDescription> {
+    pub fn descriptions(&self, schema: &Schema) -> BTreeMap<usize, TableDescription> {
         let is_hidden = |key: &ForeignKey| {
             let name = schema.syntax.plain_name(&key.table);
             let home = name.split_once('.').map_or("public", |(home, _)| home);

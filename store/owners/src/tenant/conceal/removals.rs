@@ -19,7 +19,7 @@ pub(super) struct Removals {
 
 /// Result for the tenants that no statement names. Their scopes may differ only in the value of the tenant.
 #[derive(Default)]
-pub(crate) struct RemovalCache {
+pub struct RemovalCache {
     /// See [`TenantTest::values`].
     values: OnceLock<BTreeSet<String>>,
     verdicts: OnceLock<Verdicts>,

@@ -15,7 +15,7 @@ use crate::{
 };
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sequences {
+pub struct Sequences {
     all: Vec<Counter>,
     /// For each table, its columns whose values come from a sequence, each with the position of the sequence.
     columns: HashMap<usize, Vec<(usize, usize)>>,
@@ -154,7 +154,7 @@ impl Sequences {
     }
 
     /// Notes the values in all selected rows, with a pass of its own.
-    pub(crate) fn read(
+    pub fn read(
         &mut self,
         input: &mut Input<'_>,
         schema: &Schema,
@@ -176,7 +176,7 @@ impl Sequences {
     }
 
     /// Returns the statements that set the sequences.
-    pub(crate) fn to_sql(&self, syntax: RowSyntax) -> String {
+    pub fn to_sql(&self, syntax: RowSyntax) -> String {
         let set =
             |Counter {
                  source,

@@ -40,7 +40,7 @@ impl Excerpts {
     }
 
     /// Reads the keys. The rows of a table get their numbers in the last pass over it.
-    pub(in crate::tenant) fn read(
+    pub(crate) fn read(
         input: &mut Input<'_>,
         schema: &Schema,
         settled: &Settled,

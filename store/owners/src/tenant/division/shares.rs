@@ -73,7 +73,7 @@ pub(super) struct Shares {
 
 /// Tenants for which a database is divided.
 #[derive(Clone, Copy)]
-pub(super) struct Recipients<'a> {
+pub(crate) struct Recipients<'a> {
     pub(super) ids: &'a [String],
     /// For each id, true if its rows are needed.
     pub(super) is_wanted: &'a [bool],

@@ -297,7 +297,7 @@ impl<'a> TenantKey<'a> {
 }
 
 /// Reads all keys of the tables with these names and of the related ones, and returns those of the tables with strays.
-pub(super) fn read(
+pub(crate) fn read(
     input: &mut Input<'_>,
     key: Option<TenantKey<'_>>,
     names: &BTreeSet<String>,

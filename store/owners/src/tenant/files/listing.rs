@@ -20,7 +20,7 @@ pub(in crate::tenant) struct Listing {
 }
 
 impl Listing {
-    pub(super) fn read(tree: &Tree<'_>, start: &Path) -> Result<Self, SourceError> {
+    pub(crate) fn read(tree: &Tree<'_>, start: &Path) -> Result<Self, SourceError> {
         let mut listing = Self::default();
         tree.visit(&BTreeSet::from([start.to_owned()]), true, |path, kind| {
             let is_folder = kind == PathKind::Directory;

@@ -26,13 +26,8 @@ use super::{
     Addressee,
     shape::{Kind, PersonColumns, Shape, Shapes, Value, bare_key},
 };
-use crate::{
-    PrivacyError,
-    input::Row,
-    person_columns::PersonRows,
-    subject::person::{self, Digest},
-    tenant::TenantSource,
-};
+use crate::person::{self, Digest};
+use owners::{PrivacyError, input::Row, person_columns::PersonRows, tenant::TenantSource};
 
 const ID_LEN: usize = 16;
 const TAG_LEN: usize = 4;

@@ -2,7 +2,7 @@
 
 use tables::schema::Table;
 
-use crate::subject::{
+use crate::{
     erase::{
         Addressee,
         delivered::{NAME_VALUES, NO_KEY, Note, tag},

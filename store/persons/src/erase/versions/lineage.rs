@@ -3,20 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    PrivacyError,
-    subject::{
-        TenantName,
-        erase::{
-            Addressee,
-            delivered::{self, Note},
-            known::Version,
-            shape::bare_key,
-        },
-        evidence,
-        map::table_names,
-        search::{Search, all_columns},
+    TenantName,
+    erase::{
+        Addressee,
+        delivered::{self, Note},
+        known::Version,
+        shape::bare_key,
     },
+    evidence,
+    map::table_names,
+    search::{Search, all_columns},
 };
+use owners::PrivacyError;
 
 /// Maximum number of notes of one table in one home that are compared with the present rows.
 const WITNESSES_MAX: usize = 32;

@@ -20,7 +20,7 @@ use super::{
     known::{Known, Version},
     renamed::OldTable,
 };
-use crate::subject::person::Digest;
+use crate::person::Digest;
 
 /// Result for one hosted home.
 #[derive(Default)]

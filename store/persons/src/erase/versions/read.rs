@@ -8,30 +8,27 @@ use super::{
     lineage::Lineage,
 };
 use crate::{
-    PrivacyError,
-    input::Row,
-    subject::{
-        erase::{
-            Addressee,
-            delivered::{self, NO_KEY, Note, Tag, tag},
-            known::{Known, Version},
-            list::database_name,
-            shape::{Kind, bare_key},
-        },
-        evidence,
-        found::Found,
-        map::TableRule,
-        person::{self, Digest},
-        search::{Search, all_columns},
+    erase::{
+        Addressee,
+        delivered::{self, NO_KEY, Note, Tag, tag},
+        known::{Known, Version},
+        list::database_name,
+        shape::{Kind, bare_key},
     },
+    evidence,
+    found::Found,
+    map::TableRule,
+    person::{self, Digest},
+    search::{Search, all_columns},
 };
+use owners::{PrivacyError, input::Row};
 
 /// Number of times that the search goes on from the bare keys of its notes. Most lead to strangers, and theirs to more.
 const BARE_KEY_ROUNDS: usize = 2;
 
 impl<'a> Trail<'a> {
     /// Reads the notes that can concern the person. `found` is the result of `search`.
-    pub(in crate::subject::erase) fn read(
+    pub(in crate::erase) fn read(
         search: &mut Search<'_>,
         found: &Found,
         addressees: &[&'a Addressee],
@@ -74,7 +71,7 @@ impl<'a> Trail<'a> {
     }
 
     /// Returns the names of the rows that stay with an earlier identifier of her, and that nothing gives to somebody else.
-    pub(in crate::subject::erase) fn left_behind(
+    pub(in crate::erase) fn left_behind(
         &self,
         search: &mut Search<'_>,
         found: &Found,

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use tables::schema::{Schema, Table};
 
 use super::names::{FORM_PARTS, FORMS, PARTS, PRIVATE};
-use crate::{
+use owners::{
     detect::column_name::has_word,
     map::{DeclaredReference, Reference, ReferenceKind},
     model::{
@@ -94,7 +94,7 @@ impl<'a> Links<'a> {
                 && model.first(link.child).index == link.child.index
         });
         let by = |end: fn(&Link<'_>) -> usize| {
-            crate::schema::by_table(schema.tables.len(), all.iter().map(|link| [end(link)]))
+            owners::schema::by_table(schema.tables.len(), all.iter().map(|link| [end(link)]))
         };
         Self {
             by_child: by(|link| link.child.index),

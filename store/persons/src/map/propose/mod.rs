@@ -2,11 +2,11 @@
 //!
 //! A wrong link would erase the rows of others, so a table stays unclassified unless its names are clear.
 
+mod from_owners;
 mod links;
 mod names;
 mod of_lines;
 mod others;
-mod owners;
 mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use self::{
     names::{ADDRESSES, PROOFS, is_provided},
 };
 use super::{PersonalTable, unclassified};
-use crate::{
+use owners::{
     PrivacyError,
     detect::column_name::has_word,
     map::{DeclaredReference, Map, OwnerLine, ReferenceKind},

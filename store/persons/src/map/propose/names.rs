@@ -2,7 +2,7 @@
 
 use tables::schema::Table;
 
-use crate::{
+use owners::{
     detect::{Kind, column::Category, column_name::has_word},
     model::names::{category, is_named, short_name, singular, words},
 };

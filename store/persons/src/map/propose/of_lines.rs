@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::schema::Table;
 
 use super::{Class, Proposer, links::Link};
-use crate::{map::Owner, model::purposes::looks_like_key, subject::map::PersonalTable};
+use crate::map::PersonalTable;
+use owners::{map::Owner, model::purposes::looks_like_key};
 
 impl Proposer<'_, '_> {
     /// Classifies the tables of tenants that refer to users, and gives a person the rows that the map calls hers.

@@ -9,14 +9,14 @@ use super::{
     links::Link,
     names::{BELONGINGS, RECORDS, RENDITIONS, UPLOADS},
 };
-use crate::{
+use crate::map::{PersonalTable, Treatment};
+use owners::{
     detect::{column::Category, column_name::has_word},
     map::Owner,
     model::{
         TableKind,
         names::{category, describes_person, is_named, names_person, short_name, singular, words},
     },
-    subject::map::{PersonalTable, Treatment},
 };
 
 impl<'a> Proposer<'a, '_> {

@@ -9,14 +9,14 @@ use super::{
     links::Link,
     names::{ACCOUNT_PARTS, ENTERERS, LOGS, MEMBERS, PURCHASES, SERVED, UTTERANCES},
 };
-use crate::{
+use crate::map::{PersonalTable, Treatment};
+use owners::{
     detect::{Kind, column::Category, column_name::has_word},
     map::{Missing, Owner},
     model::{
         TableKind,
         names::{HELPERS, category, column_names, is_named, short_name, singular, words},
     },
-    subject::map::{PersonalTable, Treatment},
 };
 
 impl<'a, 'm> Proposer<'a, 'm> {

@@ -12,15 +12,15 @@ use secrecy::SecretString;
 use super::*;
 use crate::keys::{NoPrompt, RecipientSet};
 
-const SSH_ED25519: &str = include_str!("../../../../tests/vectors/age/ssh-ed25519");
-const SSH_ED25519_PUBLIC: &str = include_str!("../../../../tests/vectors/age/ssh-ed25519.pub");
+const SSH_ED25519: &str = include_str!("../../../../../tests/vectors/age/ssh-ed25519");
+const SSH_ED25519_PUBLIC: &str = include_str!("../../../../../tests/vectors/age/ssh-ed25519.pub");
 const SSH_ED25519_ENCRYPTED: &str =
-    include_str!("../../../../tests/vectors/age/ssh-ed25519-encrypted");
+    include_str!("../../../../../tests/vectors/age/ssh-ed25519-encrypted");
 const SSH_ED25519_ENCRYPTED_PUBLIC: &str =
-    include_str!("../../../../tests/vectors/age/ssh-ed25519-encrypted.pub");
-const SSH_ECDSA: &str = include_str!("../../../../tests/vectors/age/ssh-ecdsa");
-const SSH_RSA: &str = include_str!("../../../../tests/vectors/age/ssh-rsa");
-const SSH_RSA_PUBLIC: &str = include_str!("../../../../tests/vectors/age/ssh-rsa.pub");
+    include_str!("../../../../../tests/vectors/age/ssh-ed25519-encrypted.pub");
+const SSH_ECDSA: &str = include_str!("../../../../../tests/vectors/age/ssh-ecdsa");
+const SSH_RSA: &str = include_str!("../../../../../tests/vectors/age/ssh-rsa");
+const SSH_RSA_PUBLIC: &str = include_str!("../../../../../tests/vectors/age/ssh-rsa.pub");
 const PASSPHRASE: &str = "open sesame";
 
 /// Prompt that answers with one passphrase, and counts the questions.

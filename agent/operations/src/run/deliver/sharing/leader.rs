@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use privacy::tenant::FrameWriter;
+use owners::tenant::FrameWriter;
 use store::backing::{self, ObjectId};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use privacy::tenant::FileClaims;
+use owners::tenant::FileClaims;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::export::FileHash;
 

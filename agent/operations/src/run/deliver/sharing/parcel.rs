@@ -4,7 +4,7 @@
 
 use std::{io, mem};
 
-use privacy::tenant::{FrameReader, FrameWriter};
+use owners::tenant::{FrameReader, FrameWriter};
 use store::backing::{self, ObjectId};
 
 use super::offer::Offer;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use delivery::roster::{Roster, Tenant};
-use privacy::tenant::FrameReader;
+use owners::tenant::FrameReader;
 use store::backing;
 
 use super::{

@@ -9,14 +9,14 @@ use super::{
     links::Link,
     names::{LOGS, OUTSIDERS, PRIVATE, PURCHASES, SERVED},
 };
-use crate::{
+use crate::members::joins_users;
+use owners::{
     detect::column_name::has_word,
     map::Owner,
     model::{
         TableKind,
         names::{HELPERS, PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
     },
-    subject::members::joins_users,
 };
 
 /// Returns true if each row only says that a user belongs to something, as in `members (team_id, user_id, role)`.
