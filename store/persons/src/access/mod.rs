@@ -22,8 +22,8 @@ pub use write::ExportedFile;
 
 use self::{files::Attachment, secrets::Secrets};
 use super::{
-    Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
-    person::Digest, search::Search, tenants::Coverage,
+    Inquiry, StoredMap, found::Found, identify::share_identifiers, map::TableRule, person::Digest,
+    search::Search, tenants::Coverage,
 };
 use owners::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
 
@@ -51,7 +51,7 @@ pub struct PersonalData {
     pub(super) coverage: Coverage,
     /// References to the person: see [`PersonalData::marks`].
     digests: BTreeSet<Digest>,
-    scope: Scope,
+    pub(crate) scope: Scope,
     tables: Vec<TableData>,
     attachments: Vec<Attachment>,
     /// Paths of the attachments, and of the directories of their patterns.
@@ -155,13 +155,6 @@ impl PersonalData {
         }
         data.coverage.check()?;
         Ok(data)
-    }
-
-    pub(super) fn kind(&self) -> RequestKind {
-        match self.scope {
-            Scope::All => RequestKind::Access,
-            Scope::Provided => RequestKind::Portability,
-        }
     }
 
     #[must_use]

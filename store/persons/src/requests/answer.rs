@@ -4,7 +4,7 @@ use snapshot::{clock, home::Home};
 use zeroize::Zeroizing;
 
 use super::{Register, Request, RequestKind, Requester, requests_unchecked, tag};
-use crate::{PersonalData, TenantName, TenantScope, Who, tenants::Coverage};
+use crate::{PersonalData, Scope, TenantName, TenantScope, Who, tenants::Coverage};
 use owners::{PrivacyError, spelling::letters::equivalents};
 
 /// Progress of an erasure.
@@ -17,16 +17,23 @@ pub(crate) struct ErasureState {
     pub(crate) is_complete: bool,
 }
 
+fn kind_of(data: &PersonalData) -> RequestKind {
+    match data.scope {
+        Scope::All => RequestKind::Access,
+        Scope::Provided => RequestKind::Portability,
+    }
+}
+
 impl Register<'_> {
     /// Returns the id of the first request that [`Register::answer`] would return now.
     pub fn id_to_answer(&self, who: &Who, data: &PersonalData) -> Result<u64, PrivacyError> {
-        let open = open_requests(self.home, data.kind(), who, &data.coverage)?;
+        let open = open_requests(self.home, kind_of(data), who, &data.coverage)?;
         Ok(open.first().map_or(self.next_id(), |request| request.id))
     }
 
     /// Returns the ids of the open requests that an export answers, or else records one. Closes them if the export is complete.
     pub fn answer(&mut self, who: &Who, data: &PersonalData) -> Result<Vec<u64>, PrivacyError> {
-        let ids = self.open_or_new(data.kind(), who, &data.coverage)?;
+        let ids = self.open_or_new(kind_of(data), who, &data.coverage)?;
         if data.gaps.is_empty() {
             self.with_ids(&ids).for_each(Request::close);
         }
