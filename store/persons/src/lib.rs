@@ -7,42 +7,29 @@
 //!
 //! No file of the home names a person in clear text. No error does, except in the path of a file.
 
-mod access;
-mod addresses;
-mod erase;
-mod files;
+mod answers;
+mod finding;
 mod folder;
-mod found;
-mod identify;
-mod limit;
-mod map;
-mod members;
-mod namesakes;
-mod ownership;
-mod person;
-mod private_rows;
-mod requests;
-mod search;
 mod tag;
-mod tenants;
 #[cfg(test)]
 mod tests;
-mod traces;
 
-pub use access::{ExportedFile, Language, PersonalData, Scope};
-pub use erase::{
+pub use answers::access::{ExportedFile, Language, PersonalData, Scope};
+pub use answers::erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
     Forwarded, PlannedErasure, Published, Reach, RestoreWarnings, Restored, Shapes, Step,
 };
-pub use identify::Inquiry;
-pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};
-pub use owners::model::secret_texts::without_secrets as text_without_secrets;
-pub use owners::tenant::TenantName;
-pub use person::Who;
-pub use requests::{
+pub use answers::requests::{
     Register, Request, RequestKind, lost_erasures, open_request, requests, requests_unchecked,
 };
-pub use tenants::TenantScope;
+pub use finding::identify::Inquiry;
+pub use finding::map::{
+    Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification,
+};
+pub use finding::person::Who;
+pub use finding::tenants::TenantScope;
+pub use owners::model::secret_texts::without_secrets as text_without_secrets;
+pub use owners::tenant::TenantName;
 
 use owners::{PrivacyError, Problem, Reason, person_columns::evidence};
 

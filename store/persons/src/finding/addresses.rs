@@ -25,7 +25,7 @@ struct AddressBook<'a> {
 
 impl Search<'_> {
     /// Adds the persons who have a matching address to the roots.
-    pub(super) fn add_owners(&mut self, matches: &mut Matches) -> Result<(), PrivacyError> {
+    pub(crate) fn add_owners(&mut self, matches: &mut Matches) -> Result<(), PrivacyError> {
         for book in AddressBook::all(&self.schema, &self.map) {
             let mut keys = BTreeSet::new();
             book.addresses(&mut self.input, |key, row| {
@@ -45,7 +45,7 @@ impl Search<'_> {
     }
 
     /// Returns the proven addresses of some persons, except those that another person has too.
-    pub(super) fn other_addresses(
+    pub(crate) fn other_addresses(
         &mut self,
         roots: &Positions,
     ) -> Result<BTreeSet<Digest>, PrivacyError> {

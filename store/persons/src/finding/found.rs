@@ -21,40 +21,40 @@ use owners::{
 };
 
 /// Rows that concern a person, by their numbers in the graph.
-pub(super) struct Found {
-    pub(super) graph: Graph,
+pub(crate) struct Found {
+    pub(crate) graph: Graph,
     /// References that find the same rows again.
-    pub(super) person: Person,
-    pub(super) own: RowSet,
+    pub(crate) person: Person,
+    pub(crate) own: RowSet,
     /// Rows of the person that `personal-via` has found.
-    pub(super) private: RowSet,
+    pub(crate) private: RowSet,
     /// Rows of the person that the tenant of the request shares with other tenants. They are exported, but not erased.
-    pub(super) spared: RowSet,
+    pub(crate) spared: RowSet,
     /// Rows of `spared` that the tenant still has after an erasure, because they belong to it by themselves.
-    pub(super) bound: RowSet,
+    pub(crate) bound: RowSet,
     /// Rows of the person that the tenant of the request does not have.
-    pub(super) outside: RowSet,
+    pub(crate) outside: RowSet,
     /// Rows that refer to the person's rows, and that an erasure for one tenant must not change.
-    pub(super) foreign: RowSet,
+    pub(crate) foreign: RowSet,
     /// Rows of others that the map declares to be about the person too.
-    pub(super) about: RowSet,
+    pub(crate) about: RowSet,
     /// Rows of others that contain an identifier of the person, with its columns.
-    pub(super) naming: BTreeMap<u64, Vec<usize>>,
+    pub(crate) naming: BTreeMap<u64, Vec<usize>>,
     /// Other rows that the person's rows refer to.
-    pub(super) parents: RowSet,
+    pub(crate) parents: RowSet,
     /// Rows of shared tables that nobody else refers to, with their parts. An export has them.
-    pub(super) unshared: RowSet,
+    pub(crate) unshared: RowSet,
     /// Rows of shared tables that nothing needs after an erasure, with their parts.
-    pub(super) unused: RowSet,
+    pub(crate) unused: RowSet,
     /// Personal rows that only the person uses, but that the map does not erase.
-    pub(super) leftovers: RowSet,
+    pub(crate) leftovers: RowSet,
     /// Rows that another erasure deletes from the same restore.
-    pub(super) deleted: RowSet,
-    pub(super) traced: Traced,
+    pub(crate) deleted: RowSet,
+    pub(crate) traced: Traced,
 }
 
 impl Found {
-    pub(super) fn new(graph: Graph, person: Person) -> Self {
+    pub(crate) fn new(graph: Graph, person: Person) -> Self {
         Self {
             graph,
             person,
@@ -76,14 +76,14 @@ impl Found {
     }
 
     /// Returns the person's rows in the tenant of the request.
-    pub(super) fn visible(&self) -> RowSet {
+    pub(crate) fn visible(&self) -> RowSet {
         let mut rows = self.own.clone();
         rows.extend(self.spared.iter());
         rows
     }
 
     /// Returns the names of the tables that have some rows.
-    pub(super) fn tables<'s>(
+    pub(crate) fn tables<'s>(
         &self,
         schema: &'s Schema,
         rows: impl Iterator<Item = u64>,
@@ -92,7 +92,7 @@ impl Found {
             .collect()
     }
 
-    pub(super) fn add_neighbours(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
+    pub(crate) fn add_neighbours(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
         let (map, visible) = (&search.map, self.visible());
         let mut all = visible.clone();
         all.extend(self.outside.iter());
@@ -302,7 +302,7 @@ fn is_unique(schema: &Schema, reference: &Reference) -> bool {
 }
 
 /// Returns the existing rows at the other ends of a row's edges.
-pub(super) fn neighbours(edges: &mut Edges, row: u64) -> Result<Vec<Neighbour>, PrivacyError> {
+pub(crate) fn neighbours(edges: &mut Edges, row: u64) -> Result<Vec<Neighbour>, PrivacyError> {
     let mut found = Vec::new();
     edges.neighbours(row, |neighbour| {
         found.extend((neighbour.row != ABSENT).then_some(neighbour))

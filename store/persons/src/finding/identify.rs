@@ -6,13 +6,12 @@ use snapshot::progress::Progress;
 use tables::{database::Engines, schema::Table};
 
 use super::{
-    StoredMap, TenantScope, Who, failure,
     files::{self, Pattern},
     person::{self, Person},
-    refusal,
     search::{Positions, Search, all_columns},
     tenants::Coverage,
 };
+use crate::{StoredMap, TenantScope, Who, failure, refusal};
 use owners::{
     PrivacyError, Reason,
     spelling::letters::{composed, fold},
@@ -31,7 +30,7 @@ pub struct Inquiry<'a> {
 
 impl Inquiry<'_> {
     /// Opens the database of each map.
-    pub(super) fn open(
+    pub(crate) fn open(
         &self,
         progress: &Progress,
     ) -> Result<(Vec<Search<'static>>, Coverage), PrivacyError> {
@@ -92,7 +91,7 @@ impl Inquiry<'_> {
     /// Returns the directories of the files that the maps name. A path below them can name a person.
     #[must_use]
     pub fn file_roots(&self) -> Vec<PathBuf> {
-        let of_map = |stored: &'_ super::StoredMap| {
+        let of_map = |stored: &'_ crate::StoredMap| {
             Vec::from_iter(stored.map.files.iter().cloned().chain(stored.uploads()))
         };
         let texts = self
@@ -105,7 +104,7 @@ impl Inquiry<'_> {
     }
 
     /// Fails if no database has the tenant of the request.
-    pub(super) fn check_tenant(&self, searches: &[Search<'_>]) -> Result<(), PrivacyError> {
+    pub(crate) fn check_tenant(&self, searches: &[Search<'_>]) -> Result<(), PrivacyError> {
         match self.tenants.limit() {
             Some(tenant) if searches.iter().all(|search| search.tenants.is_unknown) => {
                 Err(refusal(
@@ -120,7 +119,7 @@ impl Inquiry<'_> {
 }
 
 /// Makes the identifiers from each database apply to the others.
-pub(super) fn share_identifiers(persons: Vec<&mut Person>) {
+pub(crate) fn share_identifiers(persons: Vec<&mut Person>) {
     let all = persons.iter().flat_map(|person| &person.identifiers);
     let identifiers: BTreeSet<_> = all.copied().collect();
     for person in persons {
@@ -130,7 +129,7 @@ pub(super) fn share_identifiers(persons: Vec<&mut Person>) {
 
 impl Search<'_> {
     /// Returns the rows that a name leads to.
-    pub(super) fn roots(&mut self, who: &Who) -> Result<Positions, PrivacyError> {
+    pub(crate) fn roots(&mut self, who: &Who) -> Result<Positions, PrivacyError> {
         let roots = match who.column() {
             Some(column) if self.has_personal_column(column) => self.row_with(column, who)?,
             Some(_) => Positions::new(),
@@ -152,7 +151,7 @@ impl Search<'_> {
         Ok(roots)
     }
 
-    pub(super) fn identify(
+    pub(crate) fn identify(
         &mut self,
         who: &Who,
         roots: &Positions,

@@ -16,23 +16,23 @@ use owners::{PrivacyError, subset::RowSet, tenant::TenantName};
 
 /// Relation of a row to the tenant of a limited request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Claims {
-    pub(super) own: bool,
-    pub(super) others: bool,
+pub(crate) struct Claims {
+    pub(crate) own: bool,
+    pub(crate) others: bool,
 }
 
 impl Claims {
-    pub(super) const OWN: Self = Self {
+    pub(crate) const OWN: Self = Self {
         own: true,
         others: false,
     };
 
-    pub(super) fn is_empty(self) -> bool {
+    pub(crate) fn is_empty(self) -> bool {
         self == Self::default()
     }
 
     /// Returns true if this changed something.
-    pub(super) fn add(&mut self, other: Self) -> bool {
+    pub(crate) fn add(&mut self, other: Self) -> bool {
         let old = *self;
         (self.own, self.others) = (old.own || other.own, old.others || other.others);
         *self != old
@@ -41,7 +41,7 @@ impl Claims {
 
 impl Found {
     /// Moves the rows that an erasure for the tenant must not change from `own` to `spared` and `outside`.
-    pub(super) fn limit(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
+    pub(crate) fn limit(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
         let (mut claims, mut tenantless) = (BTreeMap::new(), RowSet::default());
         let is_member = self.is_member(search)?;
         let mut in_records = RowSet::default();
@@ -95,7 +95,7 @@ impl Found {
     }
 
     /// Returns the tenants that have rows of the person, or rows that name or need the person.
-    pub(super) fn tenants(
+    pub(crate) fn tenants(
         &mut self,
         tenants: &mut Tenants,
     ) -> Result<BTreeSet<TenantName>, PrivacyError> {
@@ -122,7 +122,7 @@ impl Found {
     }
 
     /// Returns true if the person has a membership in the tenant of the request.
-    pub(super) fn is_member(&self, search: &mut Search<'_>) -> Result<bool, PrivacyError> {
+    pub(crate) fn is_member(&self, search: &mut Search<'_>) -> Result<bool, PrivacyError> {
         for place in self.own.iter().map(|row| self.graph.locate(row)) {
             if search.memberships.contains(&place.0) && search.tenants.claims(place)?.own {
                 return Ok(true);

@@ -48,7 +48,7 @@ struct Ranks {
 }
 
 /// Returns the tables in which each row makes a person a member: those that the map names, or else by their names.
-pub(super) fn tables(schema: &Schema, map: &Map) -> BTreeSet<usize> {
+pub(crate) fn tables(schema: &Schema, map: &Map) -> BTreeSet<usize> {
     let lines = map.owners.iter().flat_map(BTreeMap::values);
     let columns = lines
         .flat_map(|line| &line.members)
@@ -70,7 +70,7 @@ pub(super) fn tables(schema: &Schema, map: &Map) -> BTreeSet<usize> {
 }
 
 /// Returns true for a table such as `users_organizations`, which holds no organisations.
-pub(super) fn joins_users(table: &Table) -> bool {
+pub(crate) fn joins_users(table: &Table) -> bool {
     is_named(table, GROUPS)
         && words(short_name(table))
             .iter()
@@ -78,7 +78,7 @@ pub(super) fn joins_users(table: &Table) -> bool {
 }
 
 /// Returns each tenant that loses its last owner, administrator or member with the `erased` rows.
-pub(super) fn last_owners(
+pub(crate) fn last_owners(
     search: &mut Search<'_>,
     found: &mut Found,
     erased: &RowSet,

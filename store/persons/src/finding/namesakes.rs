@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use tables::schema::Table;
 
-use super::{refusal, search::Search};
+use super::search::Search;
+use crate::refusal;
 use owners::{
     PrivacyError, Reason,
     detect::column::Category,
@@ -14,7 +15,7 @@ use owners::{
 
 impl Search<'_> {
     /// Fails if some rows of a table are clearly those of several persons. Rows of different tenants are not compared.
-    pub(super) fn refuse_several_persons(
+    pub(crate) fn refuse_several_persons(
         &mut self,
         table: usize,
         positions: &BTreeSet<u64>,

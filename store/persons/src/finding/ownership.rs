@@ -10,9 +10,9 @@ use owners::{
 };
 
 /// The columns and references that give rows their tenants.
-pub(super) struct Ownership {
+pub(crate) struct Ownership {
     /// Column that names the tenant in each table.
-    pub(super) columns: Vec<Option<usize>>,
+    pub(crate) columns: Vec<Option<usize>>,
     /// Child and first parent of each owning reference.
     references: HashSet<(Key, Key)>,
 }
@@ -20,7 +20,7 @@ pub(super) struct Ownership {
 impl Ownership {
     /// Makes the rows of persons follow their person. Returns `None` for a map without owners, and fails if a table with
     /// personal data has none.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         scope: &Scope,
         map: &mut ResolvedMap,
         rules: &[Option<TableRule>],
@@ -55,7 +55,7 @@ impl Ownership {
         }))
     }
 
-    pub(super) fn owns(&self, reference: &Reference) -> bool {
+    pub(crate) fn owns(&self, reference: &Reference) -> bool {
         let child = &reference.child;
         self.columns[child.table].is_some_and(|column| child.columns == [column])
             || self.references.contains(&ends(reference))

@@ -78,7 +78,7 @@ impl Who {
     }
 
     /// Returns the name for the register. An identifier that looks like a row has quotes, so that it is another name.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         match &self.column {
             Some(column) => format!("{column}={}", self.value),
             None if row_parts(&self.value).is_some() => format!("\"{}\"", self.value),
@@ -92,7 +92,7 @@ impl Who {
         self.column.as_deref()
     }
 
-    pub(super) fn is_from_tenant(&self) -> bool {
+    pub(crate) fn is_from_tenant(&self) -> bool {
         self.is_from_tenant
     }
 }
@@ -103,35 +103,35 @@ fn row_parts(text: &str) -> Option<(&str, &str)> {
 }
 
 /// First 128 bits of a hash.
-pub(super) type Digest = u128;
+pub(crate) type Digest = u128;
 
 /// References to one or more persons in one database.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Person {
+pub(crate) struct Person {
     /// Values of identity columns.
-    pub(super) identifiers: BTreeSet<Digest>,
+    pub(crate) identifiers: BTreeSet<Digest>,
     /// Rows by their table and their key. A key alone proves nothing: SQLite reuses keys, and other databases have the same ones.
-    pub(super) rows: BTreeMap<String, BTreeMap<Digest, KnownRow>>,
+    pub(crate) rows: BTreeMap<String, BTreeMap<Digest, KnownRow>>,
     #[serde(default, skip_serializing_if = "Traces::is_empty")]
-    pub(super) traces: Traces,
+    pub(crate) traces: Traces,
     /// For the keys in `rows`, true if an erasure for one tenant left the row to the other tenants.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) is_spared: BTreeMap<Digest, bool>,
+    pub(crate) is_spared: BTreeMap<Digest, bool>,
     /// Identifiers that may be somebody else's in the searched state. They never become `identifiers`.
     #[serde(skip)]
-    pub(super) disputed: BTreeSet<Digest>,
+    pub(crate) disputed: BTreeSet<Digest>,
 }
 
 /// Hashed values of a row of a person.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct KnownRow {
-    pub(super) identifiers: BTreeSet<Digest>,
-    /// Values of the columns that [`super::evidence`] chooses.
-    pub(super) values: BTreeSet<Digest>,
+pub(crate) struct KnownRow {
+    pub(crate) identifiers: BTreeSet<Digest>,
+    /// Values of the columns that [`crate::evidence`] chooses.
+    pub(crate) values: BTreeSet<Digest>,
     /// The values that no other row had, or all if there were none.
-    pub(super) evidence: BTreeSet<Digest>,
+    pub(crate) evidence: BTreeSet<Digest>,
 }
 
 /// Member of [`KnownRow::evidence`] that says that the erasure did not delete the row. It equals no hash of a value, so
@@ -146,14 +146,14 @@ const WITHHELD: Digest = 2;
 
 impl KnownRow {
     /// Keeps a row whose values are all withheld from counting as one without any, for which the key is enough.
-    pub(super) fn distrust_key(&mut self) {
+    pub(crate) fn distrust_key(&mut self) {
         if self.values.is_empty() {
             self.values.insert(WITHHELD);
         }
     }
 
     /// Describes a row by the hash of its key, and by the values that no delivery withholds.
-    pub(super) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
+    pub(crate) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
         Self {
             identifiers: key,
             evidence: (!shown.is_empty()).then_some(SHOWN).into_iter().collect(),
@@ -162,15 +162,15 @@ impl KnownRow {
     }
 
     /// Returns true if the row was described [by its key](Self::by_key), and a row with these values has none of those shown.
-    pub(super) fn shows_other_than(&self, values: &[Digest]) -> bool {
+    pub(crate) fn shows_other_than(&self, values: &[Digest]) -> bool {
         self.evidence.contains(&SHOWN) && !values.iter().any(|value| self.values.contains(value))
     }
 
-    pub(super) fn has_remained(&self) -> bool {
+    pub(crate) fn has_remained(&self) -> bool {
         self.evidence.contains(&REMAINED)
     }
 
-    pub(super) fn set_remained(&mut self) {
+    pub(crate) fn set_remained(&mut self) {
         self.evidence.insert(REMAINED);
     }
 
@@ -183,7 +183,7 @@ impl KnownRow {
 
 impl Person {
     /// Returns the references that a name gives without a search.
-    pub(super) fn named(who: &Who) -> Self {
+    pub(crate) fn named(who: &Who) -> Self {
         let identifier = identifier(who.value()).filter(|_| who.column().is_none());
         Self {
             identifiers: identifier.into_iter().collect(),
@@ -192,17 +192,17 @@ impl Person {
     }
 
     /// Returns the hashes of the identifiers, and those of the rows in a database.
-    pub(super) fn digests<'a>(&'a self, database: &'a str) -> impl Iterator<Item = Digest> + 'a {
+    pub(crate) fn digests<'a>(&'a self, database: &'a str) -> impl Iterator<Item = Digest> + 'a {
         let keys = self.rows.values().flat_map(BTreeMap::keys);
         let rows = keys.map(move |key| digest([database, &key.to_string()]));
         self.identifiers.iter().copied().chain(rows)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.identifiers.is_empty() && self.rows.is_empty() && self.traces.is_empty()
     }
 
-    pub(super) fn extend(&mut self, other: Self) {
+    pub(crate) fn extend(&mut self, other: Self) {
         self.identifiers
             .extend(other.identifiers.difference(&self.disputed));
         self.traces.extend(other.traces);
@@ -218,7 +218,7 @@ impl Person {
     }
 
     /// Adds what `other` knows about the rows that both have. So a row is still recognised if an earlier erasure overwrote it.
-    pub(super) fn add_evidence(&mut self, other: &Self) {
+    pub(crate) fn add_evidence(&mut self, other: &Self) {
         for (table, rows) in &mut self.rows {
             for (key, row) in rows {
                 if let Some(other) = other.rows.get(table).and_then(|rows| rows.get(key)) {
@@ -229,7 +229,7 @@ impl Person {
     }
 
     /// Returns references for use in the same transaction, in which keys are enough.
-    pub(super) fn without_evidence(mut self) -> Self {
+    pub(crate) fn without_evidence(mut self) -> Self {
         self.rows
             .values_mut()
             .flat_map(BTreeMap::values_mut)
@@ -237,13 +237,13 @@ impl Person {
         self
     }
 
-    pub(super) fn has_key(&self, table: &str, key: Digest) -> bool {
+    pub(crate) fn has_key(&self, table: &str, key: Digest) -> bool {
         self.rows
             .get(table)
             .is_some_and(|rows| rows.contains_key(&key))
     }
 
-    pub(super) fn has_row(
+    pub(crate) fn has_row(
         &self,
         row: Row<'_>,
         evidence_columns: &[usize],
@@ -264,7 +264,7 @@ impl Person {
 }
 
 /// Hashes the value of an identity column, whatever its case. Returns `None` for blank text.
-pub(super) fn identifier(text: &str) -> Option<Digest> {
+pub(crate) fn identifier(text: &str) -> Option<Digest> {
     let text = text.trim().to_lowercase();
     let is_blank = text.is_empty() || text_in_bytes(&text).is_some_and(|inner| inner.is_empty());
     (!is_blank).then(|| digest(["identifier", &text]))
@@ -285,7 +285,7 @@ fn text_in_bytes(value: &str) -> Option<String> {
 
 /// Hashes an identifier as it is, and with its accents composed and decomposed. Lists hold only the first, and any of them matches.
 /// A text without the accents is another identifier: `rene@example.org` and `rené@example.org` can be two persons.
-pub(super) fn equivalent_identifiers(text: &str) -> impl Iterator<Item = Digest> {
+pub(crate) fn equivalent_identifiers(text: &str) -> impl Iterator<Item = Digest> {
     equivalents(text)
         .into_iter()
         .filter_map(|form| identifier(&form))
@@ -293,7 +293,7 @@ pub(super) fn equivalent_identifiers(text: &str) -> impl Iterator<Item = Digest>
 }
 
 /// Hashes all equivalent forms of the values that a row has in some identity columns.
-pub(super) fn matching_identifiers(
+pub(crate) fn matching_identifiers(
     row: Row<'_>,
     columns: &[usize],
 ) -> Result<BTreeSet<Digest>, PrivacyError> {
@@ -307,7 +307,7 @@ pub(super) fn matching_identifiers(
 }
 
 /// Hashes the values that a row has in some identity columns.
-pub(super) fn identifiers(
+pub(crate) fn identifiers(
     row: Row<'_>,
     columns: &[usize],
 ) -> Result<BTreeSet<Digest>, PrivacyError> {
@@ -323,7 +323,7 @@ pub(super) fn identifiers(
 }
 
 /// Hashes the primary key of a row, or all its values if it has none.
-pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
+pub(crate) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
     let is_key =
         |column: &usize| row.table.primary.is_empty() || row.table.primary.contains(column);
     let mut parts = Vec::new();
@@ -338,17 +338,17 @@ pub(super) fn key(row: Row<'_>) -> Result<Digest, PrivacyError> {
 }
 
 /// Hashes the values of a primary key, in the order of their columns.
-pub(super) fn key_of<'a>(table: &'a Table, values: impl IntoIterator<Item = &'a str>) -> Digest {
+pub(crate) fn key_of<'a>(table: &'a Table, values: impl IntoIterator<Item = &'a str>) -> Digest {
     digest([table.name()].into_iter().chain(values))
 }
 
 /// Hashes a value in a column.
-pub(super) fn value_of(column: &str, text: &str) -> Digest {
+pub(crate) fn value_of(column: &str, text: &str) -> Digest {
     digest([column, text])
 }
 
-/// Hashes the values that a row has in the columns that [`super::evidence`] chooses.
-pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, PrivacyError> {
+/// Hashes the values that a row has in the columns that [`crate::evidence`] chooses.
+pub(crate) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, PrivacyError> {
     let mut digests = Vec::new();
     for &column in columns {
         let value = row.value(column)?.filter(|value| !value.text.is_empty());
@@ -357,7 +357,7 @@ pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, P
     Ok(digests)
 }
 
-pub(super) fn digest(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Digest {
+pub(crate) fn digest(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Digest {
     let mut hasher = blake3::Hasher::new();
     hasher.update(b"souverain 1 erased person");
     for part in parts {

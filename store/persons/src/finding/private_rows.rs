@@ -9,14 +9,14 @@ use owners::{PrivacyError, subset::RowSet};
 
 /// Data that a person has in the same way as a tenant has its own. An export for one tenant leaves it out.
 #[derive(Default)]
-pub(super) struct Unasked {
-    pub(super) rows: RowSet,
+pub(crate) struct Unasked {
+    pub(crate) rows: RowSet,
     /// Rows that name the folders with the files of these.
-    pub(super) folders: RowSet,
+    pub(crate) folders: RowSet,
 }
 
 impl Found {
-    pub(super) fn beside_tenants(&self, search: &Search<'_>) -> Unasked {
+    pub(crate) fn beside_tenants(&self, search: &Search<'_>) -> Unasked {
         let mut unasked = Unasked::default();
         for (rows, rule) in self.graph.rows.iter().zip(&search.map.rules) {
             if search.tenants.is_limited() && rule.as_ref().is_some_and(TableRule::has_tenants) {
@@ -28,7 +28,7 @@ impl Found {
     }
 
     /// Adds these rows and their parts to the person's. `roots` are the rows that stand for her.
-    pub(super) fn add_private_rows(
+    pub(crate) fn add_private_rows(
         &mut self,
         search: &mut Search<'_>,
         mut roots: RowSet,

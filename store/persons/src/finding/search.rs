@@ -13,7 +13,6 @@ use tables::{
 };
 
 use super::{
-    StoredMap, TenantScope, evidence,
     files::TablePattern,
     found::{Found, neighbours},
     map::{SubjectMap, unclassified},
@@ -21,6 +20,7 @@ use super::{
     person::{self, Digest, KnownRow, Person},
     tenants::{Layout, Tenants},
 };
+use crate::{StoredMap, TenantScope, evidence};
 use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
@@ -30,39 +30,39 @@ use owners::{
 };
 
 /// Positions of rows, by table.
-pub(super) type Positions = BTreeMap<usize, BTreeSet<u64>>;
+pub(crate) type Positions = BTreeMap<usize, BTreeSet<u64>>;
 
 /// An open database with its map.
-pub(super) struct Search<'a> {
-    pub(super) input: Input<'a>,
-    pub(super) schema: Schema,
-    pub(super) map: SubjectMap,
-    pub(super) tenants: Tenants,
+pub(crate) struct Search<'a> {
+    pub(crate) input: Input<'a>,
+    pub(crate) schema: Schema,
+    pub(crate) map: SubjectMap,
+    pub(crate) tenants: Tenants,
     /// True for each table of organisations. Their rows are no person's, even if they have only one member.
-    pub(super) is_tenant_table: Vec<bool>,
+    pub(crate) is_tenant_table: Vec<bool>,
     /// Tables in which each row makes a person a member.
-    pub(super) memberships: BTreeSet<usize>,
-    pub(super) patterns: Vec<TablePattern>,
+    pub(crate) memberships: BTreeSet<usize>,
+    pub(crate) patterns: Vec<TablePattern>,
     /// Tables and columns of the uploads that no request can reach, such as those in a bucket.
-    pub(super) remote_uploads: Vec<(usize, usize)>,
+    pub(crate) remote_uploads: Vec<(usize, usize)>,
     /// Columns in which the person has files.
-    pub(super) missed_uploads: BTreeSet<String>,
+    pub(crate) missed_uploads: BTreeSet<String>,
     /// Names of the tables that the map does not classify. A restore knows none.
     unclassified: BTreeSet<String>,
     /// Reasons for which a search can miss rows, besides these tables.
     omissions: Vec<String>,
-    pub(super) warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 #[derive(Default)]
-pub(super) struct Matches {
-    pub(super) roots: Positions,
+pub(crate) struct Matches {
+    pub(crate) roots: Positions,
     /// Rows with an identifier in tables with `via`, by table and position, with the columns.
-    pub(super) naming: BTreeMap<(usize, u64), Vec<usize>>,
+    pub(crate) naming: BTreeMap<(usize, u64), Vec<usize>>,
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         stored: &StoredMap,
         database: Box<dyn Database + 'a>,
         scope: &TenantScope,
@@ -85,7 +85,7 @@ impl<'a> Search<'a> {
         Ok(search)
     }
 
-    pub(super) fn without_tenants(input: Input<'a>, schema: Schema, map: SubjectMap) -> Self {
+    pub(crate) fn without_tenants(input: Input<'a>, schema: Schema, map: SubjectMap) -> Self {
         Self {
             is_tenant_table: vec![false; schema.tables.len()],
             input,
@@ -102,7 +102,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    pub(super) fn read_tenants(
+    pub(crate) fn read_tenants(
         &mut self,
         map: &Map,
         scope: &TenantScope,
@@ -156,7 +156,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the reasons for which the map keeps a request open. `again` says how to repeat the command.
-    pub(super) fn unsearched(&self, again: &str) -> Vec<Problem> {
+    pub(crate) fn unsearched(&self, again: &str) -> Vec<Problem> {
         let problem =
             |what| Problem::new(what, format!("run `souverain subject map`, and {again}"));
         let tables = (!self.unclassified.is_empty()).then(|| {
@@ -176,12 +176,12 @@ impl<'a> Search<'a> {
     }
 
     /// Returns true for a reference from a table that the map does not classify.
-    pub(super) fn is_unclassified(&self, reference: usize) -> bool {
+    pub(crate) fn is_unclassified(&self, reference: usize) -> bool {
         let table = self.map.links.references[reference].child.table;
         self.unclassified.contains(self.schema.tables[table].name())
     }
 
-    pub(super) fn find(&mut self, mut person: Person) -> Result<Found, PrivacyError> {
+    pub(crate) fn find(&mut self, mut person: Person) -> Result<Found, PrivacyError> {
         let matches = loop {
             let (matches, known) = (self.matches(&person)?, person.identifiers.len());
             person.extend(self.describe(&matches.roots)?);
@@ -255,7 +255,7 @@ impl<'a> Search<'a> {
     }
 
     /// Passes the rows of a table that are in `wanted` to `visit`, with their numbers. Reads nothing if there are none.
-    pub(super) fn read(
+    pub(crate) fn read(
         input: &mut Input<'_>,
         graph: &Graph,
         table: &Table,
@@ -277,7 +277,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    pub(super) fn matches(&mut self, person: &Person) -> Result<Matches, PrivacyError> {
+    pub(crate) fn matches(&mut self, person: &Person) -> Result<Matches, PrivacyError> {
         let mut matches = Matches::default();
         for (table, rule) in self.schema.tables.iter().zip(&self.map.rules) {
             let has_rows = person.rows.contains_key(table.name());
@@ -331,7 +331,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns references to some rows. They leave out values that other rows have too, such as the address of a family.
-    pub(super) fn describe(&mut self, roots: &Positions) -> Result<Person, PrivacyError> {
+    pub(crate) fn describe(&mut self, roots: &Positions) -> Result<Person, PrivacyError> {
         let mut person = Person::default();
         for (&index, positions) in roots {
             let (table, rule) = (
@@ -407,6 +407,6 @@ impl<'a> Search<'a> {
     }
 }
 
-pub(super) fn all_columns(table: &Table) -> Vec<usize> {
+pub(crate) fn all_columns(table: &Table) -> Vec<usize> {
     (0..table.columns.len()).collect()
 }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tables::{schema::Schema, values::Type};
 
-use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal, search::all_columns};
+use super::{limit::Claims, map::TableRule, ownership::Ownership, search::all_columns};
+use crate::refusal;
 use owners::{
     PrivacyError, Problem, Reason,
     error::printable,
@@ -37,17 +38,17 @@ impl TenantScope {
 
 /// The tenants that one command answers for.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Coverage {
-    pub(super) scope: TenantScope,
+pub(crate) struct Coverage {
+    pub(crate) scope: TenantScope,
     /// Names of the columns that name tenants, with the type that decides which values are equal, for each database.
-    pub(super) keys: Vec<(BTreeSet<String>, Type)>,
+    pub(crate) keys: Vec<(BTreeSet<String>, Type)>,
     /// Tenants in which the person has rows.
-    pub(super) found: BTreeSet<TenantName>,
+    pub(crate) found: BTreeSet<TenantName>,
 }
 
 impl Coverage {
     /// Returns true if two names mean one tenant, such as `clinics.id=1` and `clinic_id=1`.
-    pub(super) fn is_same(&self, a: &TenantName, b: &TenantName) -> bool {
+    pub(crate) fn is_same(&self, a: &TenantName, b: &TenantName) -> bool {
         let has = |names: &BTreeSet<String>, tenant: &TenantName| {
             tenant.column().is_some_and(|column| names.contains(column))
         };
@@ -60,7 +61,7 @@ impl Coverage {
     }
 
     /// Fails if the person has rows in several tenants, and the operator has not chosen among them.
-    pub(super) fn check(&self) -> Result<(), PrivacyError> {
+    pub(crate) fn check(&self) -> Result<(), PrivacyError> {
         let has_rival = |tenant: &&TenantName| {
             let mut others = self.found.iter().filter(|other| other != tenant);
             others.any(|other| other.column() == tenant.column())
@@ -89,10 +90,10 @@ impl Coverage {
 
 /// The tenants of one database, each with a number. The default knows none.
 #[derive(Default)]
-pub(super) struct Tenants {
+pub(crate) struct Tenants {
     owners: Option<RowTenants>,
     /// `None` unless the map has `[owners]`.
-    pub(super) ownership: Option<Ownership>,
+    pub(crate) ownership: Option<Ownership>,
     /// Tenant of each table, by its schema.
     of_tables: BTreeMap<usize, usize>,
     names: Vec<TenantName>,
@@ -101,20 +102,20 @@ pub(super) struct Tenants {
     /// The only tenant of the request.
     limit: Option<usize>,
     /// The database does not have the tenant of the request.
-    pub(super) is_unknown: bool,
+    pub(crate) is_unknown: bool,
 }
 
 /// The descriptions of one database.
 #[derive(Clone, Copy)]
-pub(super) struct Layout<'a> {
-    pub(super) schema: &'a Schema,
-    pub(super) map: &'a Map,
-    pub(super) model: &'a Model<'a>,
-    pub(super) rules: &'a [Option<TableRule>],
+pub(crate) struct Layout<'a> {
+    pub(crate) schema: &'a Schema,
+    pub(crate) map: &'a Map,
+    pub(crate) model: &'a Model<'a>,
+    pub(crate) rules: &'a [Option<TableRule>],
 }
 
 impl Tenants {
-    pub(super) fn read(
+    pub(crate) fn read(
         input: &mut Input<'_>,
         layout: Layout<'_>,
         scope: &TenantScope,
@@ -155,17 +156,17 @@ impl Tenants {
         Ok(tenants)
     }
 
-    pub(super) fn is_limited(&self) -> bool {
+    pub(crate) fn is_limited(&self) -> bool {
         self.limit.is_some()
     }
 
     /// Makes a limited search cover all tenants of the same kind. Returns the number of the tenant of the limit.
-    pub(super) fn remove_limit(&mut self) -> Option<usize> {
+    pub(crate) fn remove_limit(&mut self) -> Option<usize> {
         self.limit.take()
     }
 
     /// Returns the numbers of a tenant, whatever spelling its key has in the database. A tenant with a schema can have a key too.
-    pub(super) fn numbers(&self, tenant: &TenantName) -> Vec<usize> {
+    pub(crate) fn numbers(&self, tenant: &TenantName) -> Vec<usize> {
         if let Some(owners) = tenant.column().and(self.owners.as_ref()) {
             return Vec::from_iter(owners.find(tenant.value()));
         }
@@ -175,21 +176,21 @@ impl Tenants {
     }
 
     /// Returns true if the request is limited, and a table is in the schema of another tenant.
-    pub(super) fn is_of_other(&self, table: usize) -> bool {
+    pub(crate) fn is_of_other(&self, table: usize) -> bool {
         let tenants = self.of_tables.get(&table).zip(self.limit);
         tenants.is_some_and(|(tenant, limit)| *tenant != limit)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.names.is_empty()
     }
 
-    pub(super) fn name(&self, tenant: usize) -> &TenantName {
+    pub(crate) fn name(&self, tenant: usize) -> &TenantName {
         &self.names[tenant]
     }
 
     /// Returns the names of the columns that name tenants.
-    pub(super) fn synonyms(&self) -> BTreeSet<String> {
+    pub(crate) fn synonyms(&self) -> BTreeSet<String> {
         let owners = self.owners.as_ref();
         owners
             .map(|owners| owners.names.clone())
@@ -197,12 +198,12 @@ impl Tenants {
     }
 
     /// Returns the same names, with the type of their values.
-    pub(super) fn key(&self) -> Option<(BTreeSet<String>, Type)> {
+    pub(crate) fn key(&self) -> Option<(BTreeSet<String>, Type)> {
         Some((self.synonyms(), self.owners.as_ref()?.domain.clone()))
     }
 
     /// Returns the tenants of a row, given by its table and its position.
-    pub(super) fn of(
+    pub(crate) fn of(
         &mut self,
         (table, position): (usize, u64),
     ) -> Result<BTreeSet<usize>, PrivacyError> {
@@ -214,7 +215,7 @@ impl Tenants {
     }
 
     /// Returns no claims unless the request is limited.
-    pub(super) fn claims(&mut self, row: (usize, u64)) -> Result<Claims, PrivacyError> {
+    pub(crate) fn claims(&mut self, row: (usize, u64)) -> Result<Claims, PrivacyError> {
         let Some(limit) = self.limit else {
             return Ok(Claims::default());
         };
@@ -226,12 +227,12 @@ impl Tenants {
     }
 
     /// Returns true if the request is limited, and the row belongs only to other tenants.
-    pub(super) fn is_foreign(&mut self, row: (usize, u64)) -> Result<bool, PrivacyError> {
+    pub(crate) fn is_foreign(&mut self, row: (usize, u64)) -> Result<bool, PrivacyError> {
         self.claims(row).map(|claims| claims.others && !claims.own)
     }
 
     /// Returns true if a row has tenants, and none of them is among some others.
-    pub(super) fn is_apart(
+    pub(crate) fn is_apart(
         &mut self,
         row: (usize, u64),
         others: &BTreeSet<usize>,
@@ -354,7 +355,7 @@ fn drop_persons(
 }
 
 /// Returns the schemas that look like another one.
-pub(super) fn twins(schemas: &Schemas<'_>) -> BTreeSet<String> {
+pub(crate) fn twins(schemas: &Schemas<'_>) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for name in BTreeSet::from_iter(&schemas.of_tables) {
         if !all.contains(name) {

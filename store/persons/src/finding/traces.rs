@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use tables::schema::Schema;
 
 use super::{
-    evidence,
     found::{Found, neighbours},
     person::{self, Digest},
     search::{Search, all_columns},
 };
+use crate::evidence;
 use owners::{
     PrivacyError,
     input::Row,
@@ -21,31 +21,31 @@ use owners::{
 /// Hashes of the ends of links that an erasure has cut.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Traces {
+pub(crate) struct Traces {
     /// Keys and telling values of the erased rows, by table. Rows that were not searched can still refer to them.
-    pub(super) keys: BTreeMap<String, BTreeSet<Digest>>,
+    pub(crate) keys: BTreeMap<String, BTreeSet<Digest>>,
     /// [Fingerprints](fingerprint) of the rows that only erased rows referred to, by table.
-    pub(super) left: BTreeMap<String, BTreeSet<Digest>>,
+    pub(crate) left: BTreeMap<String, BTreeSet<Digest>>,
 }
 
 /// The rows that traces lead to.
 #[derive(Default)]
-pub(super) struct Traced {
+pub(crate) struct Traced {
     /// Rows that belong to an erased row, whose key no row has now.
-    pub(super) orphans: RowSet,
+    pub(crate) orphans: RowSet,
     /// Rows that have the key of an erased row, each with the row that has this key now.
-    pub(super) adopted: Vec<(u64, u64)>,
-    pub(super) left: RowSet,
+    pub(crate) adopted: Vec<(u64, u64)>,
+    pub(crate) left: RowSet,
     /// The traces that led to `orphans` and `left`.
-    pub(super) used: Traces,
+    pub(crate) used: Traces,
 }
 
 impl Traces {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.keys.is_empty() && self.left.is_empty()
     }
 
-    pub(super) fn extend(&mut self, other: Self) {
+    pub(crate) fn extend(&mut self, other: Self) {
         for (own, other) in [(&mut self.keys, other.keys), (&mut self.left, other.left)] {
             for (table, digests) in other {
                 own.entry(table).or_default().extend(digests);
@@ -54,7 +54,7 @@ impl Traces {
     }
 
     /// Records the rows that an erasure is about to change, and the parents that it leaves without a user.
-    pub(super) fn record(search: &mut Search<'_>, found: &mut Found) -> Result<Self, PrivacyError> {
+    pub(crate) fn record(search: &mut Search<'_>, found: &mut Found) -> Result<Self, PrivacyError> {
         let (mut traces, mut left) = (Self::default(), found.leftovers.clone());
         let mut erased = found.own.clone();
         erased.extend(found.unused.iter());
@@ -97,7 +97,7 @@ impl Traces {
 
 impl Found {
     /// Follows the traces of the person. A key that another row has taken leads to nothing.
-    pub(super) fn trace(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
+    pub(crate) fn trace(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
         let (schema, traces, traced) = (&search.schema, &self.person.traces, &mut self.traced);
         for (index, reference) in search.map.links.references.iter().enumerate() {
             let (table, parent) = (

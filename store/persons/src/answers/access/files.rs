@@ -8,10 +8,12 @@ use std::{
 
 use super::PersonalData;
 use crate::{
-    files::{Kind, OwnFile},
+    finding::{
+        files::{Kind, OwnFile},
+        found::Found,
+        search::Search,
+    },
     folder::cannot,
-    found::Found,
-    search::Search,
 };
 use owners::{PrivacyError, Problem, subset::RowSet};
 

@@ -21,9 +21,12 @@ pub use page::Language;
 pub use write::ExportedFile;
 
 use self::{files::Attachment, secrets::Secrets};
-use super::{
-    Inquiry, StoredMap, found::Found, identify::share_identifiers, map::TableRule, person::Digest,
-    search::Search, tenants::Coverage,
+use crate::{
+    Inquiry, StoredMap,
+    finding::{
+        found::Found, identify::share_identifiers, map::TableRule, person::Digest, search::Search,
+        tenants::Coverage,
+    },
 };
 use owners::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
 

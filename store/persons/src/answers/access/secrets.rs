@@ -7,7 +7,7 @@ use tables::{
     schema::{Schema, Table},
 };
 
-use crate::map::TableRule;
+use crate::finding::map::TableRule;
 use owners::{
     PrivacyError,
     detect::column_name::has_word,

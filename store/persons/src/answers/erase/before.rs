@@ -16,7 +16,10 @@ use super::{
     versions::Shown,
     withheld,
 };
-use crate::{StoredMap, TenantName, TenantScope, person::Person, search::Search};
+use crate::{
+    StoredMap, TenantName, TenantScope,
+    finding::{person::Person, search::Search},
+};
 use owners::PrivacyError;
 
 /// State of a database before the erasure changes it.

@@ -6,7 +6,7 @@ use tables::{
     values::{Type, TypeKind},
 };
 
-use crate::{
+use crate::finding::{
     files::TablePattern,
     map::{TableRule, reference_count},
     person::Digest,

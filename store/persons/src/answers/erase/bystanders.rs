@@ -7,9 +7,11 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     StoredMap, failure,
-    map::unclassified,
-    person,
-    search::{Search, all_columns},
+    finding::{
+        map::unclassified,
+        person,
+        search::{Search, all_columns},
+    },
 };
 use owners::{PrivacyError, input::Row};
 

@@ -8,7 +8,7 @@ use tables::{
 };
 
 use super::plan::Plan;
-use crate::{
+use crate::finding::{
     map::TableRule,
     search::{Search, all_columns},
 };

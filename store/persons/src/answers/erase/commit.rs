@@ -25,10 +25,13 @@ use super::{
     transaction::{Changed, Task},
 };
 use crate::{
-    Register, StoredMap, failure,
-    files::{self, Files, Kind},
-    map::table_names,
-    requests::ErasureState,
+    Register, StoredMap,
+    answers::requests::ErasureState,
+    failure,
+    finding::{
+        files::{self, Files, Kind},
+        map::table_names,
+    },
 };
 use owners::{PrivacyError, Problem, input::stop_if_asked};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::schema::{Schema, Table};
 
 use super::{outcome::Edits, recognise::Rows};
-use crate::search::all_columns;
+use crate::finding::search::all_columns;
 use owners::{
     PrivacyError,
     input::{Input, Row},

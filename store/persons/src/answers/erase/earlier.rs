@@ -15,11 +15,13 @@ use super::{
 };
 use crate::{
     Inquiry, Request, Who, evidence, failure,
-    files::{OwnFile, Pattern},
-    map::TableRule,
-    person::{self, KnownRow, Person},
-    search::{Positions, Search, all_columns},
-    traces::Traces,
+    finding::{
+        files::{OwnFile, Pattern},
+        map::TableRule,
+        person::{self, KnownRow, Person},
+        search::{Positions, Search, all_columns},
+        traces::Traces,
+    },
 };
 use owners::{PrivacyError, input::Row, map::Map, toml_file::from_toml};
 

@@ -21,8 +21,10 @@ use super::{
 };
 use crate::{
     failure,
-    person::{self, Person},
-    search::all_columns,
+    finding::{
+        person::{self, Person},
+        search::all_columns,
+    },
 };
 use owners::{PrivacyError, input::Input};
 

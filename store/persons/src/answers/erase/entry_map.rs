@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Map as Object, Value, json};
 use tables::schema::Schema;
 
-use crate::{StoredMap, failure, map::all_references, ownership::Ownership, search::Search};
+use crate::{
+    StoredMap, failure,
+    finding::{map::all_references, ownership::Ownership, search::Search},
+};
 use owners::{
     PrivacyError,
     detect::column_name::has_word,

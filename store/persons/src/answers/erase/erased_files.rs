@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tables::schema::{Schema, Table};
 
 use super::recognise::Rows;
-use crate::{
+use crate::finding::{
     files::{Files, Kind},
     person::{Digest, digest},
     search::Search,

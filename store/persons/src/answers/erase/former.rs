@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{delivered::Note, versions::Shown, withheld::KeyedRows};
-use crate::person::{KnownRow, Person};
+use crate::finding::person::{KnownRow, Person};
 
 /// Extends the `part` of a person that the present rows of a tenant have, and the rows that only their keys identify.
 pub(super) fn add(shown: &Shown, part: &mut Person, keyed: &mut Vec<KeyedRows>) {

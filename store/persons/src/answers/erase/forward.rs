@@ -25,9 +25,11 @@ use super::{
 };
 use crate::{
     TenantName, TenantScope, Who, failure,
-    person::{Digest, Person},
-    search::Search,
-    tenants::Coverage,
+    finding::{
+        person::{Digest, Person},
+        search::Search,
+        tenants::Coverage,
+    },
 };
 use owners::{PrivacyError, Problem};
 

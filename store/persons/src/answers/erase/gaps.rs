@@ -5,7 +5,10 @@ use std::{collections::BTreeSet, fmt::Display, path::Path};
 use tables::schema::{Schema, Statement};
 
 use super::versions::Shown;
-use crate::{StoredMap, found::Found, search::Search};
+use crate::{
+    StoredMap,
+    finding::{found::Found, search::Search},
+};
 use owners::Problem;
 
 pub(super) const AGAIN: &str = "erase the person again";

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use snapshot::omission::{Omission, OmissionKind};
 
-use crate::{
+use crate::finding::{
     found::{Found, neighbours},
     map::all_references,
     search::Search,

@@ -8,7 +8,7 @@ use super::{
     delivered::{NO_KEY, Note, Tag},
     shape::{Kind, TextHash, Value, bare_key},
 };
-use crate::person::{self, Digest, KnownRow, Person};
+use crate::finding::person::{self, Digest, KnownRow, Person};
 use owners::{PrivacyError, input::Row};
 
 /// Versions of the rows of a person. An open request keeps them, because her rows and her notes are gone by then.

@@ -9,8 +9,10 @@ use snapshot::omission::Omission;
 use super::{Reach, recognise::Rows};
 use crate::{
     evidence,
-    person::{self, KnownRow, Person},
-    search::{Search, all_columns},
+    finding::{
+        person::{self, KnownRow, Person},
+        search::{Search, all_columns},
+    },
 };
 use owners::PrivacyError;
 

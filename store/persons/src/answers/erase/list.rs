@@ -19,7 +19,7 @@ use tables::database::Description;
 use zeroize::Zeroizing;
 
 use super::{erased_files::ErasedFiles, origin::Exports};
-use crate::{TenantName, failure, folder, person::Person};
+use crate::{TenantName, failure, finding::person::Person, folder};
 use owners::PrivacyError;
 
 const FILE: &str = "erasures.txt";

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use tables::schema::Schema;
 
 use super::recognise::Rows;
-use crate::{
+use crate::finding::{
     found::{Found, neighbours},
     map::SubjectMap,
 };

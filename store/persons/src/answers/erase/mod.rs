@@ -54,16 +54,18 @@ use self::{
     remains::Remains,
     transaction::Survey,
 };
-use super::{
+use super::requests::open_requests;
+use crate::{
     Inquiry, RequestKind,
-    files::{Files, Kind},
-    identify::share_identifiers,
-    members::{Vacancy, last_owners},
-    person::Person,
-    requests::open_requests,
-    search::Search,
+    finding::{
+        files::{Files, Kind},
+        identify::share_identifiers,
+        members::{Vacancy, last_owners},
+        person::Person,
+        search::Search,
+        tenants::Coverage,
+    },
     tag::tag,
-    tenants::Coverage,
 };
 use owners::{PrivacyError, Problem};
 
@@ -164,7 +166,7 @@ impl<'a> PlannedErasure<'a> {
         !self.parts.iter().all(Part::is_empty)
     }
 
-    /// Returns hashes like those of [`super::PersonalData::marks`].
+    /// Returns hashes like those of [`crate::PersonalData::marks`].
     #[must_use]
     pub fn marks(&self, home: &Home) -> BTreeSet<String> {
         let parts = self.parts.iter().zip(self.inquiry.maps);
@@ -302,14 +304,14 @@ fn identify(
 }
 
 fn refuse_outdated_rules(
-    stored: &super::StoredMap,
+    stored: &crate::StoredMap,
     search: &Search<'_>,
     steps: &[Step],
 ) -> Result<(), PrivacyError> {
     let outdated = stored.outdated_rules(&search.schema)?;
     let mut erased = steps.iter().filter(|step| step.action.erases());
     match erased.find(|step| outdated.contains(&step.table)) {
-        Some(Step { table, .. }) => Err(super::failure(
+        Some(Step { table, .. }) => Err(crate::failure(
             format!(
                 "the map of the plan gives the rows of {table} to tenants, but an older rule would erase them"
             ),

@@ -22,10 +22,12 @@ use super::{
 };
 use crate::{
     TenantName, TenantScope,
-    found::Found,
-    map::{adapted, kept, table_names},
-    person::{self, Person},
-    search::{Search, all_columns},
+    finding::{
+        found::Found,
+        map::{adapted, kept, table_names},
+        person::{self, Person},
+        search::{Search, all_columns},
+    },
 };
 use owners::{
     PrivacyError,

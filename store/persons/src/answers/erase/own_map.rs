@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
-use crate::{TenantName, failure, found::Found, search::Search, tenants::twins};
+use crate::{
+    TenantName, failure,
+    finding::{found::Found, search::Search, tenants::twins},
+};
 use owners::{
     PrivacyError, map::Map, model::Model, subset::schemas::Schemas, toml_file::from_toml,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{
+use crate::finding::{
     found::{Found, neighbours},
     person::{self, Person},
     search::{Positions, Search},

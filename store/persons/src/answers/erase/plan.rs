@@ -13,7 +13,7 @@ use tables::{
 };
 
 use super::{Action, Step, blank::Columns};
-use crate::{
+use crate::finding::{
     found::{Found, neighbours},
     map::{SubjectMap, TableRule, Treatment},
     person,

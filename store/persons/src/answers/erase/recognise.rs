@@ -6,8 +6,10 @@ use tables::{schema::Table, values::TypeKind};
 
 use crate::{
     evidence,
-    person::{self, Digest, KnownRow, Person},
-    search::{Search, all_columns},
+    finding::{
+        person::{self, Digest, KnownRow, Person},
+        search::{Search, all_columns},
+    },
 };
 use owners::{
     PrivacyError,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::transaction::Survey;
-use crate::{
+use crate::finding::{
     found::neighbours,
     person::{self, Person},
     search::{Search, all_columns},

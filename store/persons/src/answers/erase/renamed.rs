@@ -4,7 +4,7 @@ use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
 use super::{delivered::Note, entry_map, list::Erasure, origin::Exports};
-use crate::{map::Treatment, search::Search};
+use crate::finding::{map::Treatment, search::Search};
 use owners::{PrivacyError, toml_file::from_toml};
 
 /// Table as some deliveries have it.

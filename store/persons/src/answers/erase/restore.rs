@@ -29,7 +29,7 @@ use super::{
     outcome::{Outcome, Rules},
     recognise::Rows,
 };
-use crate::{failure, person::Person};
+use crate::{failure, finding::person::Person};
 use owners::{PrivacyError, input::Input};
 
 /// Persons who were erased with the same rules, so that one search finds them all.

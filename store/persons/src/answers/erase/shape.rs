@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::person::{self, Digest};
+use crate::finding::person::{self, Digest};
 pub(super) use owners::person_columns::{Kind, PersonColumns, Shape};
 use owners::{PrivacyError, input::Row};
 

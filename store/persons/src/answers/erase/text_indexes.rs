@@ -9,7 +9,7 @@ use tables::{
 };
 
 use super::{outcome::Edits, recognise::Rows};
-use crate::search::all_columns;
+use crate::finding::search::all_columns;
 use owners::{
     PrivacyError,
     input::{Input, Row},

@@ -14,11 +14,13 @@ use super::{
 };
 use crate::{
     StoredMap, TenantName, TenantScope, failure,
-    files::Files,
-    found::Found,
-    person::{self, Person},
-    search::Search,
-    traces::Traces,
+    finding::{
+        files::Files,
+        found::Found,
+        person::{self, Person},
+        search::Search,
+        traces::Traces,
+    },
 };
 use owners::{PrivacyError, Problem, subset::RowSet};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::versions::Shown;
-use crate::{person::Person, search::Search};
+use crate::finding::{person::Person, search::Search};
 
 /// Tables in which the entry for one tenant describes the person.
 pub(super) struct Described {

@@ -11,9 +11,11 @@ use tables::schema::{Schema, Table};
 use super::{entry_map, held::Reach, list::Erasure, origin::Exports};
 use crate::{
     evidence,
-    found::Found,
-    person::{self, KnownRow, Person},
-    search::{Search, all_columns},
+    finding::{
+        found::Found,
+        person::{self, KnownRow, Person},
+        search::{Search, all_columns},
+    },
 };
 use owners::{
     PrivacyError,

@@ -4,7 +4,7 @@ use snapshot::{clock, home::Home};
 use zeroize::Zeroizing;
 
 use super::{Register, Request, RequestKind, Requester, requests_unchecked, tag};
-use crate::{PersonalData, Scope, TenantName, TenantScope, Who, tenants::Coverage};
+use crate::{PersonalData, Scope, TenantName, TenantScope, Who, finding::tenants::Coverage};
 use owners::{PrivacyError, spelling::letters::equivalents};
 
 /// Progress of an erasure.

@@ -11,12 +11,12 @@ use snapshot::{clock, home::Home, keys::Identities};
 
 pub use self::answer::open_request;
 pub(super) use self::answer::{ErasureState, open_requests};
-use super::{
+use crate::tag::tag;
+use crate::{
     ErasureList, TenantName, Who, failure,
     folder::{self, Lock},
     refusal,
 };
-use crate::tag::tag;
 use owners::{PrivacyError, Problem, Reason};
 
 const FILE: &str = "requests.json";

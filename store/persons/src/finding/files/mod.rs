@@ -11,18 +11,19 @@ use std::{
 use snapshot::disk::deletion::refuse_home;
 
 use self::pattern::Target;
-pub(super) use self::{
+pub(crate) use self::{
     disk::{Kind, OwnFile, delete},
     pattern::{Pattern, TablePattern},
 };
-use super::{StoredMap, found::Found, search::Search};
+use super::{found::Found, search::Search};
+use crate::StoredMap;
 use owners::{PrivacyError, Problem, subset::RowSet};
 
 /// Files by their absolute paths.
-pub(super) type Files = BTreeMap<PathBuf, OwnFile>;
+pub(crate) type Files = BTreeMap<PathBuf, OwnFile>;
 
 /// Adds a pattern to each database that has its columns. Fails if none has them.
-pub(super) fn add_to_all(pattern: &Pattern, searches: &mut [Search<'_>]) -> Result<(), Problem> {
+pub(crate) fn add_to_all(pattern: &Pattern, searches: &mut [Search<'_>]) -> Result<(), Problem> {
     let results: Vec<_> = searches
         .iter_mut()
         .map(|search| search.add_pattern(pattern))
@@ -31,7 +32,7 @@ pub(super) fn add_to_all(pattern: &Pattern, searches: &mut [Search<'_>]) -> Resu
 }
 
 impl Search<'_> {
-    pub(super) fn add_pattern(&mut self, pattern: &Pattern) -> Result<(), Problem> {
+    pub(crate) fn add_pattern(&mut self, pattern: &Pattern) -> Result<(), Problem> {
         if (self.patterns.iter()).all(|known| known.is_upload || known.pattern != *pattern) {
             let resolved = pattern.resolve(self)?;
             self.patterns.extend(resolved);
@@ -40,7 +41,7 @@ impl Search<'_> {
     }
 
     /// Adds the uploads of the plan. Those in the records of tenants only keep their files from being erased.
-    pub(super) fn add_uploads(&mut self, stored: &StoredMap) {
+    pub(crate) fn add_uploads(&mut self, stored: &StoredMap) {
         let tenant = format!("{{{}}}", stored.map.tenant.as_deref().unwrap_or("id"));
         for text in stored.uploads() {
             let names = text.split('{').skip(1);
@@ -81,7 +82,7 @@ impl Search<'_> {
     }
 
     /// Returns the existing files that some rows name.
-    pub(super) fn files_of(&mut self, found: &Found, rows: &RowSet) -> Result<Files, PrivacyError> {
+    pub(crate) fn files_of(&mut self, found: &Found, rows: &RowSet) -> Result<Files, PrivacyError> {
         for &(table, column) in &self.remote_uploads {
             let table = &self.schema.tables[table];
             Self::read(&mut self.input, &found.graph, table, rows, |_, row| {
@@ -125,7 +126,7 @@ impl Search<'_> {
     }
 
     /// Returns those of the paths that a row outside of `rows` names.
-    pub(super) fn named_by_others(
+    pub(crate) fn named_by_others(
         &mut self,
         found: &Found,
         rows: &RowSet,

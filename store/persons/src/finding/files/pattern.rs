@@ -10,7 +10,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use serde::{Deserialize, Serialize};
 use tables::schema::Table;
 
-use crate::{search::Search, tenants::Tenants};
+use crate::finding::{search::Search, tenants::Tenants};
 use owners::{PrivacyError, Problem, input::Row, path_field::Field};
 
 const WILDCARDS: [char; 4] = ['*', '?', '[', '\\'];

@@ -1,6 +1,6 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
-pub(super) mod kept;
+pub(crate) mod kept;
 mod of_plan;
 mod propose;
 mod stored;
@@ -15,7 +15,7 @@ use tables::schema::{Schema, Table};
 pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
 
 pub use owners::map::PersonalTable;
-pub(super) use owners::map::Treatment;
+pub(crate) use owners::map::Treatment;
 use owners::{
     PrivacyError, Problem,
     input::{Input, Row},
@@ -25,13 +25,13 @@ use owners::{
 };
 
 /// Positions of tables, each with that of a column.
-pub(super) use owners::person_columns::{all_references, referring_columns};
+pub(crate) use owners::person_columns::{all_references, referring_columns};
 
 type Columns = BTreeSet<(usize, usize)>;
 
 /// End of the time for which rows are kept.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Retention {
+pub(crate) enum Retention {
     Until(Date),
     /// Some years after the date in a column.
     Years {
@@ -42,7 +42,7 @@ pub(super) enum Retention {
 
 impl Retention {
     /// Reads the order of days and months from all rows of a table.
-    pub(super) fn style(
+    pub(crate) fn style(
         self,
         input: &mut Input<'_>,
         table: &Table,
@@ -63,7 +63,7 @@ impl Retention {
     }
 
     /// Returns the last day on which a row must be kept, or `None` if its date is malformed. With NULL, the time begins today.
-    pub(super) fn last_day(
+    pub(crate) fn last_day(
         self,
         row: Row<'_>,
         style: &DateStyle,
@@ -93,45 +93,45 @@ impl Retention {
 
 /// A [`PersonalTable`] with the positions of its columns.
 #[derive(Debug)]
-pub(super) struct TableRule {
-    pub(super) identifiers: Vec<usize>,
-    pub(super) via: Vec<usize>,
-    pub(super) about: Vec<usize>,
+pub(crate) struct TableRule {
+    pub(crate) identifiers: Vec<usize>,
+    pub(crate) via: Vec<usize>,
+    pub(crate) about: Vec<usize>,
     /// Column that is NULL in the rows that belong to the person in `about`.
-    pub(super) personal_without: Option<usize>,
+    pub(crate) personal_without: Option<usize>,
     /// References to all owners of a row. It is the person's if they lead only to her, or to such rows.
-    pub(super) personal_via: Vec<usize>,
+    pub(crate) personal_via: Vec<usize>,
     /// Values of the rows that are tenants, in a table whose other rows are persons.
-    pub(super) tenants_when: Vec<(usize, String)>,
-    pub(super) is_shared: bool,
+    pub(crate) tenants_when: Vec<(usize, String)>,
+    pub(crate) is_shared: bool,
     /// The identifiers are those of the person whose row it is.
-    pub(super) names_owner: bool,
+    pub(crate) names_owner: bool,
     /// Column that is true, or has a date, if the identifier of its row is proven.
-    pub(super) verified: Option<usize>,
-    pub(super) provided: Vec<usize>,
-    pub(super) hidden: Vec<usize>,
-    pub(super) language: Option<usize>,
-    pub(super) descriptions: BTreeMap<usize, String>,
+    pub(crate) verified: Option<usize>,
+    pub(crate) provided: Vec<usize>,
+    pub(crate) hidden: Vec<usize>,
+    pub(crate) language: Option<usize>,
+    pub(crate) descriptions: BTreeMap<usize, String>,
     /// `None` if an erasure leaves the rows of a shared table alone.
-    pub(super) treatment: Option<Treatment>,
-    pub(super) overwrite: Vec<usize>,
-    pub(super) replacements: BTreeMap<usize, String>,
-    pub(super) retention: Option<Retention>,
-    pub(super) declared: PersonalTable,
+    pub(crate) treatment: Option<Treatment>,
+    pub(crate) overwrite: Vec<usize>,
+    pub(crate) replacements: BTreeMap<usize, String>,
+    pub(crate) retention: Option<Retention>,
+    pub(crate) declared: PersonalTable,
 }
 
 impl TableRule {
     /// Returns true for a tenant in a table of persons. It is nobody, even with the address of a person.
-    pub(super) fn is_tenant(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+    pub(crate) fn is_tenant(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
         Ok(self.has_tenants() && has_values(row, &self.tenants_when)?)
     }
 
-    pub(super) fn has_tenants(&self) -> bool {
+    pub(crate) fn has_tenants(&self) -> bool {
         !self.tenants_when.is_empty()
     }
 
     /// Returns the columns through which a row without a tenant belongs to a person.
-    pub(super) fn leading_to_person(&self) -> &Vec<usize> {
+    pub(crate) fn leading_to_person(&self) -> &Vec<usize> {
         if self.personal_without.is_some() {
             &self.about
         } else {
@@ -142,20 +142,20 @@ impl TableRule {
 
 /// A map whose names were found in a schema.
 #[derive(Debug)]
-pub(super) struct SubjectMap {
+pub(crate) struct SubjectMap {
     /// References from and to tables with personal data. Tables without any are excluded.
-    pub(super) links: ResolvedMap,
+    pub(crate) links: ResolvedMap,
     /// Rule of each table, or `None` if it has no personal data or is not classified.
-    pub(super) rules: Vec<Option<TableRule>>,
+    pub(crate) rules: Vec<Option<TableRule>>,
     /// References of an older schema that can be a `via` under an earlier name.
-    pub(super) maybe_via: BTreeSet<usize>,
+    pub(crate) maybe_via: BTreeSet<usize>,
     /// Tables of an older schema that have the rule of another, by [`kept::lend_rules`].
-    pub(super) maybe_kept: BTreeSet<usize>,
+    pub(crate) maybe_kept: BTreeSet<usize>,
 }
 
 impl SubjectMap {
     /// Ignores the rules of tables that do not exist, which an older schema can lack.
-    pub(super) fn resolve(map: &Map, schema: &Schema) -> Result<Self, PrivacyError> {
+    pub(crate) fn resolve(map: &Map, schema: &Schema) -> Result<Self, PrivacyError> {
         let mut links = all_references(map, schema)?;
         let mut rules: Vec<Option<TableRule>> = schema.tables.iter().map(|_| None).collect();
         let referring = referring_columns(&links);
@@ -203,29 +203,29 @@ impl SubjectMap {
     }
 
     /// Returns true if a row belongs to the person of the row that it refers to in this way.
-    pub(super) fn is_via(&self, reference: usize) -> bool {
+    pub(crate) fn is_via(&self, reference: usize) -> bool {
         self.links.references[reference].is_owned && self.uses(reference, |rule| &rule.via)
     }
 
     /// Returns true if a row of somebody else is also about the person of the row that it refers to in this way.
-    pub(super) fn is_about(&self, reference: usize) -> bool {
+    pub(crate) fn is_about(&self, reference: usize) -> bool {
         self.uses(reference, |rule| &rule.about)
     }
 
     /// Does the same as [`SubjectMap::is_via`] for a row without a tenant.
-    pub(super) fn leads_to_person(&self, reference: usize) -> bool {
+    pub(crate) fn leads_to_person(&self, reference: usize) -> bool {
         self.names_an_owner(reference)
             || (self.links.references[reference].is_owned
                 && self.uses(reference, TableRule::leading_to_person))
     }
 
     /// Returns true for a reference in `personal-via`.
-    pub(super) fn names_an_owner(&self, reference: usize) -> bool {
+    pub(crate) fn names_an_owner(&self, reference: usize) -> bool {
         self.uses(reference, |rule| &rule.personal_via)
     }
 
     /// Returns true for a table with rows that persons only entered or worked on.
-    pub(super) fn has_records(&self, table: usize) -> bool {
+    pub(crate) fn has_records(&self, table: usize) -> bool {
         self.rules[table]
             .as_ref()
             .is_some_and(|rule| !rule.about.is_empty() && !rule.declared.has_links())
@@ -404,7 +404,7 @@ fn adapt_rule(rule: &mut PersonalTable, table: &Table, referring: &Columns) -> b
 }
 
 /// Returns a map for an older schema of its database. Tables that are not among the `later_tables` get the proposed rules.
-pub(super) fn adapted(
+pub(crate) fn adapted(
     mut map: Map,
     schema: &Schema,
     later_tables: &[String],
@@ -454,12 +454,12 @@ pub(super) fn adapted(
 }
 
 /// Returns the names of all tables, without those of partitions.
-pub(super) fn table_names(schema: &Schema) -> BTreeSet<&str> {
+pub(crate) fn table_names(schema: &Schema) -> BTreeSet<&str> {
     schema.user_tables().map(Table::name).collect()
 }
 
 /// Returns the tables that are in none of `personal`, `not-personal` and `framework`.
-pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
+pub(crate) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
     let patterns = map.not_personal.iter().chain(&map.framework);
     let named: BTreeSet<usize> = (map.personal.keys().flat_map(|name| schema.named(name)))
         .chain(patterns.flat_map(|pattern| schema.matching(pattern)))
@@ -475,7 +475,7 @@ pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
 }
 
 /// Returns the number of references that use a column.
-pub(super) fn reference_count(references: &[Reference], table: &Table, column: usize) -> usize {
+pub(crate) fn reference_count(references: &[Reference], table: &Table, column: usize) -> usize {
     let uses = |reference: &&Reference| {
         reference.child.table == table.index && reference.child.columns.contains(&column)
     };

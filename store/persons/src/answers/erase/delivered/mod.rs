@@ -26,7 +26,7 @@ use super::{
     Addressee,
     shape::{Kind, PersonColumns, Shape, Shapes, Value, bare_key},
 };
-use crate::person::{self, Digest};
+use crate::finding::person::{self, Digest};
 use owners::{PrivacyError, input::Row, person_columns::PersonRows, tenant::TenantSource};
 
 const ID_LEN: usize = 16;

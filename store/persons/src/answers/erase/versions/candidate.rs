@@ -3,14 +3,14 @@
 use tables::schema::Table;
 
 use crate::{
-    erase::{
+    answers::erase::{
         Addressee,
         delivered::{NAME_VALUES, NO_KEY, Note, tag},
         known::Version,
         shape::Kind,
     },
     evidence,
-    search::Search,
+    finding::search::Search,
 };
 
 /// Number of values that outweigh another address under a reusable key. A namesake has the first two.

@@ -4,15 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     TenantName,
-    erase::{
+    answers::erase::{
         Addressee,
         delivered::{self, Note},
         known::Version,
         shape::bare_key,
     },
     evidence,
-    map::table_names,
-    search::{Search, all_columns},
+    finding::{
+        map::table_names,
+        search::{Search, all_columns},
+    },
 };
 use owners::PrivacyError;
 

@@ -20,7 +20,7 @@ use super::{
     known::{Known, Version},
     renamed::OldTable,
 };
-use crate::person::Digest;
+use crate::finding::person::Digest;
 
 /// Result for one hosted home.
 #[derive(Default)]

@@ -8,7 +8,7 @@ use super::{
     lineage::Lineage,
 };
 use crate::{
-    erase::{
+    answers::erase::{
         Addressee,
         delivered::{self, NO_KEY, Note, Tag, tag},
         known::{Known, Version},
@@ -16,10 +16,12 @@ use crate::{
         shape::{Kind, bare_key},
     },
     evidence,
-    found::Found,
-    map::TableRule,
-    person::{self, Digest},
-    search::{Search, all_columns},
+    finding::{
+        found::Found,
+        map::TableRule,
+        person::{self, Digest},
+        search::{Search, all_columns},
+    },
 };
 use owners::{PrivacyError, input::Row};
 
@@ -28,7 +30,7 @@ const BARE_KEY_ROUNDS: usize = 2;
 
 impl<'a> Trail<'a> {
     /// Reads the notes that can concern the person. `found` is the result of `search`.
-    pub(in crate::erase) fn read(
+    pub(in crate::answers::erase) fn read(
         search: &mut Search<'_>,
         found: &Found,
         addressees: &[&'a Addressee],
@@ -71,7 +73,7 @@ impl<'a> Trail<'a> {
     }
 
     /// Returns the names of the rows that stay with an earlier identifier of her, and that nothing gives to somebody else.
-    pub(in crate::erase) fn left_behind(
+    pub(in crate::answers::erase) fn left_behind(
         &self,
         search: &mut Search<'_>,
         found: &Found,

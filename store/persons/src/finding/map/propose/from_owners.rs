@@ -9,7 +9,7 @@ use super::{
     links::Link,
     names::{LOGS, OUTSIDERS, PRIVATE, PURCHASES, SERVED},
 };
-use crate::members::joins_users;
+use crate::finding::members::joins_users;
 use owners::{
     detect::column_name::has_word,
     map::Owner,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tables::schema::Table;
 
 use super::{Class, Proposer, links::Link};
-use crate::map::PersonalTable;
+use crate::finding::map::PersonalTable;
 use owners::{map::Owner, model::purposes::looks_like_key};
 
 impl Proposer<'_, '_> {

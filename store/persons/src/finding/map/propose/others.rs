@@ -9,7 +9,7 @@ use super::{
     links::Link,
     names::{BELONGINGS, RECORDS, RENDITIONS, UPLOADS},
 };
-use crate::map::{PersonalTable, Treatment};
+use crate::finding::map::{PersonalTable, Treatment};
 use owners::{
     detect::{column::Category, column_name::has_word},
     map::Owner,

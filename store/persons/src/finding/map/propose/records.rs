@@ -9,7 +9,7 @@ use super::{
     links::Link,
     names::{ACCOUNT_PARTS, ENTERERS, LOGS, MEMBERS, PURCHASES, SERVED, UTTERANCES},
 };
-use crate::map::{PersonalTable, Treatment};
+use crate::finding::map::{PersonalTable, Treatment};
 use owners::{
     detect::{Kind, column::Category, column_name::has_word},
     map::{Missing, Owner},
