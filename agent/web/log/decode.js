@@ -26,6 +26,8 @@ const DISCLOSURES_MAX = 1024;
 const POLICY_SIZE_MAX = 131072;
 const DETAIL_SIZE_MAX = 16384;
 const CID_SIZE = 36;
+/** Version of a bundle with a signed time. */
+const TIMED_VERSION = 3;
 /** Starts of CIDs with SHA-256, by their codec. */
 const [DAG_CBOR, RAW] = ['01711220', '01551220'];
 /** CBOR of the member `kind: "rounds"`, which marks the bundle of all tenants. */
@@ -60,7 +62,9 @@ const isDisclosure = mapOf({
 });
 
 const isRoot = mapOf({
-  v: (version) => version === 1,
+  v: (version) => version === 1 || version === TIMED_VERSION,
+  // The reader does not rely on this time.
+  time: (time) => time === undefined || (Array.isArray(time) && time.length === 2 && isNumber(time[0]) && time[1] instanceof Uint8Array),
   checkpoint: isText,
   first: isNumber,
   count: (count) => isNumber(count) && count > 0 && count <= ENTRIES_MAX,
@@ -150,9 +154,9 @@ async function readBlock(reader, start) {
 function decodeRoot(bytes) {
   const isOfRounds = hasLaterVersion(bytes) && toHex(bytes.subarray(0, ROOT_SIZE_MAX)).includes(KIND_ROUNDS);
   ensure(!isOfRounds, 'the bundle is that of all tenants', 'all-tenants');
-  ensure(!hasLaterVersion(bytes), 'the bundle has a later version', 'later-version');
+  ensure(!hasLaterVersion(bytes) || bytes[3] === TIMED_VERSION, 'the bundle has a later version', 'later-version');
   ensure(bytes.length <= ROOT_SIZE_MAX, 'the root block of the bundle is too long');
   const root = decodeCbor(bytes);
-  ensure(isRoot(root), 'the root block of the bundle is malformed');
+  ensure(isRoot(root) && (root.v === TIMED_VERSION) === ('time' in root), 'the root block of the bundle is malformed');
   return root;
 }

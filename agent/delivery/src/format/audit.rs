@@ -17,6 +17,8 @@ pub const NAME_LEN_MAX: usize = 256;
 pub(crate) const PART_LEN: usize = 1_000_000;
 /// Version 1 is the bundle of one log, whose readers name this one as a later format.
 const VERSION: u64 = 2;
+/// Version of a bundle with a time.
+const TIMED_VERSION: u64 = 4;
 const KIND: &str = "rounds";
 const BUNDLE_DOMAIN: &[u8] = b"souverain/round-bundle/v1\n";
 const QUERY_DOMAIN: &[u8] = b"souverain/round-changes/v1\n";
@@ -94,6 +96,11 @@ impl Head {
         }
     }
 
+    /// Says that the log had no later round at this time.
+    pub fn set_time(&mut self, time_ms: u64) {
+        (self.v, self.time) = (TIMED_VERSION, Some(time_ms));
+    }
+
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(self)
@@ -104,7 +111,8 @@ impl Head {
         let head: Self = serde_ipld_dagcbor::from_slice(bytes).ok()?;
         let is_short = head.forks.len() <= BUNDLE_FORKS_MAX
             && head.operator.iter().all(|name| name.len() <= NAME_LEN_MAX);
-        (head.v == VERSION && head.kind == KIND && is_short).then_some(head)
+        let version = head.time.map_or(VERSION, |_| TIMED_VERSION);
+        (head.v == version && head.kind == KIND && is_short).then_some(head)
     }
 }
 

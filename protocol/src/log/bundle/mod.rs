@@ -28,6 +28,8 @@ use crate::{
 
 /// Format version of bundles.
 pub const BUNDLE_VERSION: u64 = 1;
+/// That of a bundle with a signed time. Even versions are those of the bundle of all tenants.
+const TIMED_VERSION: u64 = 3;
 /// Maximum number of entries in the range of a bundle.
 pub const BUNDLE_ENTRIES_MAX: u64 = 1 << 16;
 /// Maximum size of the root block in bytes.
@@ -160,7 +162,7 @@ impl Bundle {
             proof: proof.as_flattened().to_vec(),
         });
         let wire = Wire {
-            v: BUNDLE_VERSION,
+            v: self.time.as_ref().map_or(BUNDLE_VERSION, |_| TIMED_VERSION),
             checkpoint: self.checkpoint.clone(),
             first: self.first,
             count: self.count,
@@ -193,12 +195,13 @@ impl Bundle {
         if bytes.len() > BUNDLE_ROOT_SIZE_MAX {
             return Err(BundleError::TooLong { what: "root" });
         }
+        let is_later = |version| version > BUNDLE_VERSION && version != TIMED_VERSION;
         let wire: Result<Wire, _> = serde_ipld_dagcbor::from_slice(bytes);
         let wire = wire.map_err(|_| match serde_ipld_dagcbor::from_slice(bytes) {
-            Ok(Version { v }) if v > BUNDLE_VERSION => BundleError::LaterVersion { version: v },
+            Ok(Version { v }) if is_later(v) => BundleError::LaterVersion { version: v },
             _ => BundleError::Malformed,
         })?;
-        if wire.v > BUNDLE_VERSION {
+        if is_later(wire.v) {
             return Err(BundleError::LaterVersion { version: wire.v });
         }
         let controls = wire.controls.into_iter();

@@ -52,7 +52,7 @@ pub fn write_bundle(
     }
     let replica = log.replica();
     let mut head = Head::new(&reader.head().note);
-    head.time = Some(time_ms);
+    head.set_time(time_ms);
     head.operator = with.operator;
     head.policy = with.policy;
     head.forks = with.forks;
