@@ -171,6 +171,11 @@ impl Reporter {
         self.tally().expected.extend(codes);
     }
 
+    /// Records that the user has accepted what the warnings with this code said, so that the result is complete.
+    pub(crate) fn settle(&self, code: &str) {
+        self.tally().other_codes.remove(code);
+    }
+
     /// Calls `work` with a count that begins at zero. Warnings that `work` accepts count again after it has returned.
     pub(crate) fn counting_anew<T>(&self, work: impl FnOnce() -> T) -> T {
         let outer = std::mem::take(&mut *self.tally());

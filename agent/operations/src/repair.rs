@@ -46,7 +46,8 @@ pub(crate) fn repair_snapshots(
         has_repaired |= repair.repaired > 0;
         for (holder, error) in repair.failures {
             let error = Error::from(error);
-            session.warn(
+            // Another holder can have the blocks.
+            session.caution(
                 "not-repaired",
                 format!("cannot repair {root} from {holder}: {error}"),
             )?;

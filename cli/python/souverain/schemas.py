@@ -349,7 +349,7 @@ class JobProgress(TypedDict):
     total: NotRequired[int | None]
 
 
-Reason: TypeAlias = Literal["error", "usage", "damage", "bug", "quota", "killed", "refused"]
+Reason: TypeAlias = Literal["error", "usage", "damage", "incomplete", "bug", "quota", "killed", "refused"]
 
 
 class ExportJob(TypedDict):

@@ -278,7 +278,8 @@ impl Place {
             }
         }
         for one in &skipped {
-            self.reporter.warn("unreadable-file", one)?;
+            // A command that needs the file fails by itself.
+            self.reporter.caution("unreadable-file", one)?;
         }
         Ok(skipped)
     }

@@ -218,6 +218,9 @@ impl<'a> Run<'a> {
         for text in plan.warnings.iter().filter(|_| attempt == 1) {
             session.warn("put-back-incomplete", Printable(text))?;
         }
+        for text in plan.withheld.iter().filter(|_| attempt == 1) {
+            session.caution("put-back", Printable(text))?;
+        }
         let mut report = Report {
             tenant: self.name(plan.tenant()),
             tables: plan.changes(),

@@ -126,6 +126,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         return followed_rounds::meet_all(session, &home, None);
     }
     let subscriptions = subscribe::matching(&home, name)?;
+    let mut is_accepted = options.accept_smaller;
     for mut subscription in subscriptions.clone() {
         session.stop_if_interrupted()?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
@@ -144,7 +145,11 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         }
         if options.accept_smaller {
             accept_newest(session, &home, &mut subscription, &before)?;
+            is_accepted &= subscription.spared.is_empty();
         }
+    }
+    if is_accepted {
+        session.reporter.settle("delivery-smaller");
     }
     let compared = followed_rounds::meet_all(session, &home, name);
     // Last, so that no target delays a delivery or a receipt.

@@ -54,7 +54,7 @@ impl Map {
         PrivacyError::check(problems)
     }
 
-    /// Fails if the rules for personal data name a table that does not exist, or [`Map::check`] fails.
+    /// Fails if the rules for personal data name a table that does not exist, or `Map::check` fails.
     pub fn check_personal(&self, schema: &Schema) -> Result<(), PrivacyError> {
         let plain = |name: &&String| !name.contains(['*', '?', '[', '{']);
         let harmless = self.not_personal.iter().filter(plain);

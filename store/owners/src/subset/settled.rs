@@ -3,7 +3,7 @@
 //! An excerpt gives the same selection and the same refusals as the whole database if it has:
 //! 1. the rows that name the tenant, and their children over owning references, except for those that name another tenant;
 //! 2. all memberships of its persons;
-//! 3. the shared tables, the built-in rows, and the table of [`Settled::labels`];
+//! 3. the shared tables, the built-in rows, and the table of `Settled::labels`;
 //! 4. all parents of its rows. Only the labels of other tenants need none.
 
 use std::ops::Range;

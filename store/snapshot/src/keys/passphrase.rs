@@ -2,7 +2,7 @@
 //!
 //! A stored snapshot can have the first line of the file byte for byte, or in another reading. So decryption tries several forms.
 
-use protocol::text::{self, DecodeError, Encoding, TextError};
+use protocol::text::{self, DecodeError, Encoding};
 use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
@@ -17,7 +17,7 @@ pub struct Passphrase {
 }
 
 impl Passphrase {
-    /// Takes the first line of a file. Any bytes are a passphrase, except for damaged Unicode.
+    /// Takes the first line of a file. Fails for damaged Unicode, and for bytes that Windows-1252 does not assign.
     pub fn of_file(bytes: &[u8]) -> Result<Self, DecodeError> {
         let verbatim = std::str::from_utf8(bytes).ok().map(|whole| {
             let line = whole.split('\n').next().unwrap_or_default();
@@ -29,11 +29,7 @@ impl Passphrase {
             // If lines end with LF, a CR inside one is a part of the secret.
             (Some(line), _) if !is_utf16 && bytes.contains(&b'\n') => as_typed(line).into(),
             (Some(line), Err(_)) => as_typed(line).into(),
-            (_, Err(error))
-                if error.problem != TextError::Utf32 && text::evident_encoding(bytes).is_none() =>
-            {
-                read_as(Encoding::WINDOWS_1252)
-            }
+            (_, Err(_)) if is_windows_1252(bytes) => read_as(Encoding::WINDOWS_1252),
             (_, decoded) => first_line(&decoded?),
         };
         let mut others = Vec::from_iter(verbatim.map(SecretString::from));
@@ -100,6 +96,11 @@ impl From<&str> for Passphrase {
             others: vec![given.into()],
         }
     }
+}
+
+fn is_windows_1252(bytes: &[u8]) -> bool {
+    let is_foreign = |byte: &u8| matches!(byte, 0 | 0x81 | 0x8d | 0x8f | 0x90 | 0x9d);
+    text::evident_encoding(bytes).is_none() && !bytes.iter().any(is_foreign)
 }
 
 fn first_line(text: &str) -> SecretString {

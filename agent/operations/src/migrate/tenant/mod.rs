@@ -223,13 +223,16 @@ impl Move<'_> {
         self.require_safe_writes(&files)?;
         drop(step);
         let replaced = joining.replaced().join(", ");
-        plan.warnings.extend(
+        plan.withheld.extend(
             (!replaced.is_empty()).then(|| {
                 format!("values in these columns become NULL or a placeholder: {replaced}")
             }),
         );
         for text in &plan.warnings {
             session.warn("put-back-incomplete", Printable(text))?;
+        }
+        for text in &plan.withheld {
+            session.caution("put-back", Printable(text))?;
         }
         let keys = plan.new_keys.clone();
         let moved = self.moved(

@@ -135,14 +135,14 @@ impl Plan<'_> {
                 self.refuse_unknown_children(&loose)?;
                 self.refuse_blanks(wanted)?;
             }
-            self.warnings.extend(omitted);
+            self.withheld.extend(omitted);
             // This comes late, because its placeholders would pass for the blanks of a delivery.
             if let Some(warning) = self.leave_credentials(wanted)? {
-                self.warnings.push(warning);
+                self.withheld.push(warning);
                 self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
             }
             if !secrets.is_empty() {
-                self.warnings.push(format!(
+                self.withheld.push(format!(
                     "values that the export of the tenant can have blanked differ, and stay as they are: {}",
                     secrets.join(", ")
                 ));

@@ -73,6 +73,8 @@ pub struct Plan<'a> {
     pub joining: Joining,
     /// Descriptions of data that does not return.
     pub warnings: Vec<String>,
+    /// Descriptions of what is withheld on purpose.
+    pub withheld: Vec<String>,
 }
 
 /// Rows to write in a table, or in all its partitions.
@@ -131,6 +133,7 @@ impl<'a> Plan<'a> {
         let mut plan = Self {
             database,
             warnings: reader.layout.warnings.clone(),
+            withheld: Vec::new(),
             reader,
             present: Present::default(),
             expected: none.clone(),

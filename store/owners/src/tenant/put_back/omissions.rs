@@ -225,7 +225,7 @@ impl Plan<'_> {
             }
         }
         if !names.is_empty() {
-            self.warnings.push(format!(
+            self.withheld.push(format!(
                 "inserted rows can have NULL or a placeholder for withheld values: {}",
                 Vec::from_iter(names).join(", ")
             ));

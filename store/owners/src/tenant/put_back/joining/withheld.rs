@@ -131,7 +131,7 @@ impl Plan<'_> {
         )?;
         let doubtful = set(&ADMINISTRATORS).join(", ");
         if !doubtful.is_empty() {
-            self.warnings.push(format!("the tenant's rows have these flags: {doubtful}; if they give rights over other tenants, {hint}"));
+            self.withheld.push(format!("the tenant's rows have these flags: {doubtful}; if they give rights over other tenants, {hint}"));
         }
         Ok(())
     }
