@@ -83,8 +83,9 @@ fn a_workbook_gets_advice() {
 #[test]
 fn no_row_passes_masking_as_names_of_columns() {
     let sandbox = sandbox(PEOPLE.as_bytes());
-    let exported = sandbox.run(&["export", "csv:t.csv"]).succeeded();
-    exported.assert_stderr_has("looks like data; pass `--no-header`");
+    sandbox
+        .run(&["export", "csv:t.csv"])
+        .failed(1, "pass `--no-header`");
     let refused = sandbox
         .run(&["anonymize", "csv:t.csv", "--draft"])
         .exited(1, "`--no-header`");
@@ -109,7 +110,7 @@ fn no_row_passes_masking_as_names_of_columns() {
 #[test]
 fn masking_refuses_a_doubtful_header_also_in_a_snapshot() {
     let sandbox = sandbox(b"C001;Xavo\nC002;Quirl\n");
-    sandbox.ok(&["export", "csv:t.csv"]);
+    sandbox.ok(&["export", "csv:t.csv", "--header"]);
     let _ = (sandbox.run(&["anonymize", "latest", "--draft"]))
         .exited(1, "export the file again with `--no-header`");
     assert!(

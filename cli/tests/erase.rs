@@ -204,7 +204,7 @@ fn erases_a_snapshot_that_was_forgotten_earlier_and_keeps_the_passphrase() {
     let (sandbox, old) = three_snapshots(&[&["--passphrase"], &key[..]].concat());
     let forgotten = sandbox
         .run(&["forget", &old[0], &old[1], "--yes", "--prune"])
-        .succeeded();
+        .incomplete();
     forgotten.assert_stderr_has("--erase");
     let erase = ["forget", &old[0], "--erase", "--yes", "--prune"];
     let erased = sandbox.run(&[&erase[..], &key].concat()).succeeded();

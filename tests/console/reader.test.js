@@ -136,7 +136,7 @@ test('the ZIP says whether erasures were applied', async () => {
   assert.match(await saved(), /A list of erasures was applied to the tables\..*email\n2,bob@example.org$/s);
 
   await reader.field('Snapshot file').setInputFiles(['shop.car', KEY].map(path));
-  await reader.sees('Some data of erased persons may remain.');
+  await reader.sees('Some data may or may not be that of erased persons.');
   assert.match(await saved(), /but some data of erased persons may remain/);
 });
 
@@ -245,7 +245,7 @@ test('a tenant reads what is withheld, and is warned only of what is missing', a
   await shell(`sqlite3 saas.sqlite "CREATE TABLE tenants (id INTEGER PRIMARY KEY, logo TEXT, score INT); CREATE TABLE jobs (x);
     INSERT INTO tenants VALUES (1, '<b>.png', 7)"
     printf 'withhold = ["tenants.score"]\n[owners]\ntenants = { column = "id" }\njobs = "operator"' > map.toml
-    souverain export sqlite:saas.sqlite --tenant tenants.id=1 --map map.toml --files 'uploads/{tenants.logo}' --car tenant.car`);
+    souverain export sqlite:saas.sqlite --tenant tenants.id=1 --map map.toml --files 'uploads/{tenants.logo}' --car tenant.car || [ $? = 4 ]`);
   const reader = await Reader.open('tenant.car', KEY);
   await reader.sees('The export has 1 warning.');
   await reader.sees('1 of your files in uploads is missing at the operator: <b>.png');

@@ -222,9 +222,9 @@ fn prune_makes_room_on_an_almost_full_disk() {
     leave_free(6);
     run(&FORGET_ALL_BUT_ONE).succeeded();
     // The data to move is larger than the free space. First, even a small part of it does not fit.
-    let planned = run(&["prune", "--max-unused", "1%", "--dry-run"]).succeeded();
+    let planned = run(&["prune", "--max-unused", "1%", "--dry-run"]);
     assert!(planned.stdout.starts_with("0 B "), "{planned:?}");
-    planned.assert_stderr_has("the disk is too full");
+    planned.exited(1, "the disk is too full");
     let _ = run(&PRUNE).failed(1, "18.00 MiB are free");
     leave_free(14);
     let before = packs::size(&disk.outside());

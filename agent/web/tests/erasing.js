@@ -100,10 +100,11 @@ export class Service extends Scratch {
     this.hasOtherHome = true;
     const target = this.server?.create() ?? `sqlite:${copy}.sqlite`;
     const options = ['--identity', 'home/identity.txt', '--erasures', list, '--into', target, '--trust-snapshot'];
-    const { stdout, stderr } = this.attempt('--home', 'other', '--json', 'import', car, ...options).succeeded();
-    this.attempt('--home', 'other', 'export', target, '--car', copy).succeeded();
+    const { stdout, stderr, status } = this.attempt('--home', 'other', '--json', 'import', car, ...options);
     const objects = `${stdout}${stderr}`.split('\n').filter((line) => line.startsWith('{')).map((line) => JSON.parse(line));
     const warnings = objects.filter(({ code }) => code === 'erasure-incomplete').map(({ warning }) => warning);
+    assert.equal(status, warnings.length ? 4 : 0, stderr + stdout);
+    this.attempt('--home', 'other', 'export', target, '--car', copy).succeeded();
     const uncertain = objects.filter(({ code }) => code === 'erasure-uncertain')
       .map(({ warning }) => /rows of (.*) that are left .*agrees: (\d+);/.exec(warning).slice(1).join());
     return { lines: await linesOf(await openBytes(this.read(copy), await this.keys()), new Map()), warnings, uncertain };

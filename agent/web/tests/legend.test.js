@@ -69,13 +69,13 @@ test('a malformed label is refused, and one for a missing name gives a warning',
   }
 });
 
-test('workbooks and the download of a person name the generated columns', () => {
+test('a workbook has the generated columns, and the download of a person names them', () => {
   service.souverain('import', 'shop.car', '--into', 'plain', '--format', 'xlsx');
   service.souverain('subject', 'export', 'bob@example.org', '-o', 'bob', '--format', 'xlsx');
-  const workbooks = ['plain', 'bob'].map((folder) => service.files(folder).find(({ path }) => path.endsWith('.xlsx')).path);
-  for (const path of workbooks) {
+  for (const [folder, sheet, cells] of [['plain', 1, />due<.*>is paid</], ['bob', 3, />bills<.*>due<.*>net \* 1.2<.*>is paid</]]) {
+    const { path } = service.files(folder).find((file) => file.path.endsWith('.xlsx'));
     service.run('python3', ['-m', 'zipfile', '--extract', path, `${path}.parts`]);
-    assert.match(readFileSync(service.path(`${path}.parts/xl/worksheets/sheet3.xml`), 'utf8'), />bills<.*>due<.*>net \* 1.2<.*>is paid</);
+    assert.match(readFileSync(service.path(`${path}.parts/xl/worksheets/sheet${sheet}.xml`), 'utf8'), cells);
   }
   assert.deepEqual(JSON.parse(readFileSync(service.path('bob/fields.json'))).find(({ table }) => table === 'bills').generated, LACKING);
   assert.match(readFileSync(service.path('bob/index.html'), 'utf8'), /due = net \* 1.2/);

@@ -10,7 +10,7 @@ import { ALICE, Service, summary } from './erasing.js';
 import { MYSQL_SERVERS } from './mysql.js';
 import { assertSameValues, mysqlScript } from './random-values.js';
 import { askAbout } from './questions.js';
-import { Scratch, bytesOf, openBytes, textOf } from './support.js';
+import { Scratch, bytesOf, dumpStored, openBytes, textOf } from './support.js';
 import { assertLikeProgram } from './workbooks.js';
 
 const KINDS = String.raw`SET sql_mode = 'ALLOW_INVALID_DATES,ANSI_QUOTES', time_zone = '+02:00';
@@ -52,7 +52,7 @@ for (const server of MYSQL_SERVERS) {
     assert.equal(snapshot.tables.length, 4);
     for (const table of snapshot.tables) {
       for (const format of ['csv', 'json']) {
-        assert.equal(await textOf(saveTable(table, format)), scratch.souverain('dump', 'kinds.car', table.name, '--format', format));
+        assert.equal(await textOf(saveTable(table, format)), dumpStored(scratch, ['kinds.car', table.name, format], 'twice'));
       }
     }
     assert.equal((await (await askAbout(snapshot, 'texts')).ask({ search: `goncalves "it's"` })).count, 1);
@@ -83,7 +83,7 @@ for (const server of MYSQL_SERVERS) {
     const [{ lacking }] = (await readLegend(snapshot)).tables.values();
     assert.match(lacking[0].formula, /`id` \+ 1/);
     assert.deepEqual(JSON.parse(await textOf(saveTable(snapshot.tables[0], 'json'))), [{ id: 7 }]);
-    assert.match(scratch.run('sh', ['-c', '"$0" --home home dump masked.car t --format csv 2>&1', process.env.SOUVERAIN]), /due = .*`id` \+ 1/);
+    assert.equal(scratch.souverain('dump', 'masked.car', 't', '--format', 'csv'), 'id,due\n7,8\n');
   });
 
   test(`questions know the types and the collations of ${server.name}`, async () => {

@@ -8,7 +8,7 @@ import { readLegend } from '../snapshot/legend.js';
 import { assertSameValues, postgresScript } from './random-values.js';
 import { askAbout } from './questions.js';
 import { findings } from './comparing.js';
-import { Scratch, tableOf, textOf } from './support.js';
+import { Scratch, dumpStored, tableOf, textOf } from './support.js';
 import { assertLikeProgram, readWorkbook } from './workbooks.js';
 
 const scratch = new Scratch();
@@ -40,7 +40,7 @@ test('the CSV and JSON of all kinds of values are those of the program', async (
     CREATE TABLE bare (); INSERT INTO bare DEFAULT VALUES;`);
   const snapshot = await scratch.export('kinds.car', url('postgres'));
   for (const format of ['csv', 'json']) {
-    assert.equal(await textOf(saveTable(tableOf(snapshot, 'public.kinds'), format)), scratch.souverain('dump', 'kinds.car', 'kinds', '--format', format));
+    assert.equal(await textOf(saveTable(tableOf(snapshot, 'public.kinds'), format)), dumpStored(scratch, ['kinds.car', 'kinds', format], 'twice'));
   }
   assert.deepEqual((await tableOf(snapshot, 'public.bare').page()).rows, [[]]);
   assert.deepEqual((await snapshot.verify()).damage, []);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { saveTable } from '../save/downloads.js';
 import { valueText } from '../snapshot/values.js';
-import { collect, seeded, textOf } from './support.js';
+import { collect, dumpStored, seeded, textOf } from './support.js';
 
 const ROWS = 200;
 const PIECES = [
@@ -98,7 +98,7 @@ export async function assertSameValues(scratch, source) {
   const car = `${hex(8)}.car`;
   const snapshot = await scratch.export(car, source);
   const [table] = snapshot.tables;
-  const dump = (format) => scratch.souverain('dump', car, table.name, '--format', format);
+  const dump = (format) => dumpStored(scratch, [car, table.name, format], 'due');
   const values = (await collect(table.rows())).flat(2).map(valueText);
   const cells = [...dump('csv').matchAll(/(?:"((?:[^"]|"")*)"|([^,\n]+))?[,\n]/gy)].slice(table.columns.length);
   assert.deepEqual([values.length, cells.length], Array(2).fill(ROWS * table.columns.length));

@@ -20,7 +20,7 @@ def read_cell(cell, formats):
     value = cell.findtext("{*}v")
     if cell.get("t") == "b":
         return value == "1"
-    return [float(value), formats[int(cell.get("s"))]]
+    return [float(value), formats[int(cell.get("s", 0))]]
 
 
 def read_row(row, formats):
@@ -47,7 +47,7 @@ def read_workbook(path):
     with zipfile.ZipFile(path) as archive:
         files = {name: ElementTree.fromstring(archive.read(name)) for name in archive.namelist()}
     styles = files["xl/styles.xml"]
-    codes = {code.get("numFmtId"): code.get("formatCode").replace("\\", "") for code in styles.find("{*}numFmts")}
+    codes = {code.get("numFmtId"): code.get("formatCode").replace("\\", "") for code in styles.findall("{*}numFmts/*")}
     formats = [codes.get(style.get("numFmtId"), "") for style in styles.find("{*}cellXfs")]
     parts = {part.get("Id"): files["xl/" + part.get("Target")] for part in files["xl/_rels/workbook.xml.rels"]}
     sheets = files["xl/workbook.xml"].find("{*}sheets")

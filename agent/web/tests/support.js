@@ -88,3 +88,11 @@ export function seeded(seed) {
     return Math.floor((seed / 2 ** 32) * limit);
   };
 }
+
+/** Returns a table as the program writes it, without a last column that the program computes and the reader lacks. */
+export function dumpStored(scratch, [car, table, format], computed) {
+  const text = scratch.souverain('dump', car, table, '--format', format);
+  if (format === 'json') return text.replace(new RegExp(`,"${computed}":[^,"}]*("[^"]*")?}`, 'g'), '}');
+  if (!text.split('\n', 1)[0].endsWith(`,${computed}`)) return text;
+  return text.replace(/((?:"[^"]*"|[^"\n])*),[^,"\n]*\n/gy, '$1\n');
+}

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { saveEverything, saveTable } from '../save/downloads.js';
 import { askAbout } from './questions.js';
-import { Scratch, bytesOf, collect, tableOf, textOf } from './support.js';
+import { Scratch, bytesOf, collect, dumpStored, tableOf, textOf } from './support.js';
 
 const scratch = new Scratch();
 scratch.sqlite('shop.db', `
@@ -26,7 +26,7 @@ const ids = (rows) => rows.map(([id]) => Number(id.number));
 
 for (const name of ['odd', 'empty', 'many', 'wide', 'texts', 'people', 'events']) {
   test(`the CSV and JSON of "${name}" are those of the program`, async () => {
-    const dump = (format) => scratch.souverain('dump', 'all.car', name, '--format', format);
+    const dump = (format) => dumpStored(scratch, ['all.car', name, format], 'twice');
     assert.equal(await textOf(saveTable(tableOf(snapshot, name), 'csv')), dump('csv'));
     const json = await textOf(saveTable(tableOf(snapshot, name), 'json'));
     if (name === 'empty') assert.deepEqual(JSON.parse(json), []);

@@ -20,7 +20,7 @@ sqlite3 app.sqlite "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO t
 souverain plan add nightly sqlite:app.sqlite --each-tenant tenants.id
 souverain tenant invite acme --id 1 | souverain --home acme subscribe -
 souverain run nightly; download week1
-souverain subject map sqlite:app.sqlite; souverain subject erase alice@example.org --yes
+souverain subject map sqlite:app.sqlite --not-personal invoices; souverain subject erase alice@example.org --yes
 cp tenants/acme/subjects/erasures.txt older-list.txt
 sqlite3 app.sqlite "UPDATE invoices SET status = 'paid' WHERE id = 2"
 souverain run nightly; souverain subject erase carol@example.org --yes

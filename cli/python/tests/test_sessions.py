@@ -74,7 +74,8 @@ def test_blueprint_alone_ends_a_session_and_leaves_public_pages_cacheable(server
     app.add_url_rule("/login", "login", lambda: str(session.update(id=member.id)))
     app.add_url_rule("/", "home", lambda: "public")
     client = Client(server.url, server.application_token, timeout=TIMEOUT_S)
-    app.register_blueprint(create_blueprint(client, user_column="users.id", user=lambda: session.get("id"), tenant=lambda: member.tenant_id))
+    callbacks = {"user": lambda: session.get("id"), "tenant": lambda: member.tenant_id}
+    app.register_blueprint(create_blueprint(client, user_column="users.id", end_sessions=False, **callbacks))
     laptop, phone = Browser(app), Browser(app)
     for browser in (laptop, phone):
         browser.client.get("/login")

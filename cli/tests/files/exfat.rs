@@ -122,11 +122,11 @@ fn restores_the_content_of_every_file() {
     let expected = BTreeMap::from(expected.map(|(path, text)| (path.into(), text.into())));
     for how in ["", " --merge", " --replace --yes"] {
         let ran = lab.run(&format!("import latest --into m/to{how}"));
-        ran.exited(3, "entries that are renamed or left out: 7")
-            .exited(3, "./readme.md is restored as readme~")
-            .exited(3, "cannot store a symbolic link to ../twin")
-            .exited(3, "cannot store owners and permissions")
-            .exited(3, "the snapshot is undamaged");
+        ran.exited(4, "entries that are renamed or left out: 7")
+            .exited(4, "./readme.md is restored as readme~")
+            .exited(4, "cannot store a symbolic link to ../twin")
+            .exited(4, "cannot store owners and permissions")
+            .exited(4, "the snapshot is undamaged");
         assert_eq!(lab.files("to"), expected, "{how}");
         assert_eq!(lab.names(), "to");
     }

@@ -103,9 +103,9 @@ fn prune_repairs_the_damage_in_its_way() {
     let old = export(&sandbox, "1", &["--exclude", "noise"], &[]);
     let root = export(&sandbox, "2", &[], &["disk"]);
     let [top, ..] = blocks(&sandbox, &root);
-    sandbox.ok(&["forget", &old, "--yes"]);
     damage_block(&sandbox, &top);
     assert!(sandbox.ok(&["prune"]).starts_with("repaired: "));
+    sandbox.ok(&["forget", &old, "--yes"]);
     // Moving the blocks of the first pack finds this damage.
     let [_, segment, _] = blocks(&sandbox, &root);
     damage_block(&sandbox, &segment);

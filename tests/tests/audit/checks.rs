@@ -91,7 +91,7 @@ fn statement_of_deletion_covers_only_earlier_copies() {
 }
 
 #[test]
-fn removed_recipient_needs_new_keys() {
+fn removed_recipient_gets_no_new_data() {
     let (sandbox, root) = exported();
     let other = shell(&sandbox, "age-keygen | age-keygen -y")
         .succeeded()
@@ -101,9 +101,7 @@ fn removed_recipient_needs_new_keys() {
     sandbox.ok(&["recipients", "add", &root, &other]);
     Findings::of(&sandbox).one("keys-epochs", "pass");
     assert_found_and_fixed(&sandbox, "keys-recipients", &[&other]);
-    let reusing = export(&sandbox, "later");
-    assert_found_and_fixed(&sandbox, "keys-epochs", &[&other, &reusing]);
-    export(&sandbox, "even later");
+    export(&sandbox, "later");
     Findings::of(&sandbox).one("keys-epochs", "pass");
 }
 

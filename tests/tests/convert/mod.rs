@@ -23,7 +23,8 @@ struct Loss {
 fn convert(sandbox: &Sandbox, source: &str, target: &str) -> Vec<Loss> {
     sandbox.ok(&["export", source]);
     let import = ["import", "latest", "--into", target];
-    let report = sandbox.objects(&[&import[..], &["--dry-run", "--json"]].concat());
+    let dry_run = sandbox.run(&[&import[..], &["--dry-run", "--json"]].concat());
+    let report = dry_run.objects();
     let loss = |loss: &serde_json::Value| {
         let [table, column, kind] =
             ["table", "column", "kind"].map(|name| loss[name].as_str().expect("text"));
@@ -33,6 +34,7 @@ fn convert(sandbox: &Sandbox, source: &str, target: &str) -> Vec<Loss> {
         }
     };
     let losses: Vec<_> = of_type(&report, "would_lose").iter().map(loss).collect();
+    dry_run.exited((!losses.is_empty()).into(), "");
     if !losses.is_empty() {
         sandbox.run(&import).failed(1, "--allow-loss");
     }

@@ -118,7 +118,7 @@ impl Proxied {
 }
 
 #[test]
-fn nightly_copy_needs_five_requests() {
+fn nightly_copy_needs_six_requests() {
     for (bucket, kind, options) in [
         ("nightly", Kind::Versioned, &[][..]),
         (
@@ -133,7 +133,7 @@ fn nightly_copy_needs_five_requests() {
         drop(home.proxy.take_requests());
         copy(&home, &cid, "vault");
         let requests = home.proxy.take_requests();
-        assert_eq!(requests.len(), 5, "{requests:?}");
+        assert_eq!(requests.len(), 6, "{requests:?}");
     }
 }
 

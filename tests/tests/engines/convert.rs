@@ -8,11 +8,11 @@ use super::{Database, Engine};
 fn convert(sandbox: &Sandbox, engine: Engine, losses: &[&str]) -> Database {
     let target = engine.create(sandbox, "");
     let into = format!("--into={}", address(&target));
-    let report = sandbox.objects(&["import", "latest", &into, "--dry-run", "--json"]);
-    let (mut found, mut args) = (
-        Vec::new(),
-        vec!["migrate".to_owned(), "latest".to_owned(), into.clone()],
-    );
+    let import = ["import", "latest", &into, "--allow-loss=rules"];
+    let dry_run = sandbox.run(&[&import[..], &["--dry-run", "--json"]].concat());
+    let report = dry_run.exited((!losses.is_empty()).into(), "").objects();
+    let (mut found, mut args) = (Vec::new(), import.map(String::from).to_vec());
+    args[0] = "migrate".into();
     for loss in of_type(&report, "would_lose") {
         let [column, kind] = ["column", "kind"].map(|name| loss[name].as_str().expect("text"));
         found.push(format!("{column} {kind}"));
@@ -21,9 +21,7 @@ fn convert(sandbox: &Sandbox, engine: Engine, losses: &[&str]) -> Database {
     found.sort();
     assert_eq!(found, losses);
     if !losses.is_empty() {
-        sandbox
-            .run(&["import", "latest", &into])
-            .failed(1, "--allow-loss");
+        sandbox.run(&import).failed(1, "--allow-loss");
     }
     sandbox.ok(&args);
     target

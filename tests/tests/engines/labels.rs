@@ -9,7 +9,7 @@ const SQL: &str = "CREATE TABLE bills (id int PRIMARY KEY, shop_id int, net int,
     INSERT INTO bills (id, shop_id, net) VALUES (1, 1, 100)";
 
 #[test]
-fn plain_files_name_the_generated_columns_that_they_lack() {
+fn plain_files_have_the_values_of_generated_columns() {
     let sandbox = Sandbox::new();
     for engine in [Engine::Sqlite, Engine::Postgres, Engine::Mariadb] {
         let source = engine.create(&sandbox, SQL);
@@ -17,7 +17,7 @@ fn plain_files_name_the_generated_columns_that_they_lack() {
         let dumped = sandbox
             .run(&["dump", "latest", "bills", "--format", "jsonl"])
             .succeeded();
-        dumped.assert_stderr_has("bills are left out: due = ");
+        assert!(dumped.stdout.contains(r#""due":177"#), "{dumped:#?}");
         sandbox.ok(&[
             "import",
             "latest",
@@ -29,19 +29,8 @@ fn plain_files_name_the_generated_columns_that_they_lack() {
         let package: Value =
             serde_json::from_str(&sandbox.read(&format!("{}/datapackage.json", source.name)))
                 .unwrap();
-        let resource = &package["resources"][0];
-        assert!(
-            resource["description"].as_str().unwrap().contains("+ 77"),
-            "{resource}"
-        );
-        assert_eq!(resource["souverain"]["generated"][0]["name"], "due");
-        let file = std::fs::read(
-            sandbox
-                .path(&source.name)
-                .join(resource["path"].as_str().unwrap()),
-        )
-        .unwrap();
-        assert!(String::from_utf8_lossy(&file).contains(r#"[{"name":"due","formula":"#));
+        let fields = &package["resources"][0]["schema"]["fields"];
+        assert_eq!(fields[3]["name"], "due", "{package}");
     }
 }
 

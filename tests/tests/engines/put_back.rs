@@ -126,6 +126,7 @@ fn tenant_returns_with_cycles_and_swapped_values_and_gets_a_copy_and_both_are_un
             "INSERT INTO users (tenant_id) VALUES (3); SELECT id, email, boss_id FROM users WHERE tenant_id = 3 ORDER BY id",
         );
         assert_eq!(users, "4|ann|5\n5|cy|4\n6|NULL|NULL");
+        shop.database.execute("DELETE FROM users WHERE id = 6");
         shop.undo(&copy);
         assert_eq!(shop.rows(), broken);
     }

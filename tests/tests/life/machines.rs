@@ -157,7 +157,7 @@ impl Life {
         self.pass(1);
         self.world.ok(SERVER, "run nightly");
 
-        self.world.ok(&node.home, "sync");
+        self.world.run(&node.home, "sync").incomplete();
         let held = list(&self.world, node);
         let mut held = held.iter().map(|cid| restore(&self.world, &node.home, cid));
         assert!(

@@ -163,7 +163,7 @@ impl World {
             format!("\n{}{}", ran.stdout, ran.stderr)
         };
         self.remember(format!("{home}$ {line} -> {:?}{printed}", ran.code));
-        assert!(matches!(ran.code, Some(0 | 1 | 3)), "{line}: {ran:#?}");
+        assert!(matches!(ran.code, Some(0 | 1 | 3 | 4)), "{line}: {ran:#?}");
         ran
     }
 

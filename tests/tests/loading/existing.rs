@@ -275,7 +275,7 @@ fn plain_files_fill_tables_with_casts_or_stand_beside_them() {
         "CREATE TABLE a (id {id}, seen timestamp); CREATE TABLE b (a int REFERENCES a, body jsonb)",
     );
     import(&sandbox, &target, &["--merge", "--dry-run"])
-        .exited(0, "`--cast` can read a.seen as unix-s");
+        .exited(1, "`--cast` can read a.seen as unix-s");
     import(&sandbox, &target, &["--merge", "--cast", "seen=unix-s"]).succeeded();
     assert_eq!(
         target.query("SELECT seen, body, nextval('a_id_seq') FROM a, b"),
@@ -402,7 +402,8 @@ fn import(sandbox: &Sandbox, target: &Database, options: &[&str]) -> CommandOutp
 fn dry_run(sandbox: &Sandbox, target: &Database, kind: &str) -> Vec<String> {
     let output = import(sandbox, target, &["--data-only", "--dry-run", "--json"]);
     let objects = of_type(&output.objects(), kind);
-    let is_refused = !of_type(&output.objects(), "would_refuse").is_empty();
+    let has = |kind| !of_type(&output.objects(), kind).is_empty();
+    let is_refused = has("would_refuse") || has("would_lose");
     output.exited(is_refused.into(), "");
     Vec::from_iter(objects.iter().map(|object| {
         ["column", "kind", "example"]

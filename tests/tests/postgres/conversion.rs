@@ -26,16 +26,15 @@ fn types(url: &str, table: &str) -> String {
 
 /// Returns the losses of a dry run.
 fn losses(sandbox: &Sandbox, target: &str) -> Vec<String> {
-    let dry_run = import_latest(sandbox, target, &["--dry-run", "--json"]).succeeded();
+    let dry_run = import_latest(sandbox, target, &["--dry-run", "--json"]);
     let describe = |loss: &serde_json::Value| {
         let [table, column, kind, example] = ["table", "column", "kind", "example"]
             .map(|name| loss[name].as_str().unwrap_or_default());
         format!("{table}.{column} {kind} {} {example}", loss["count"])
     };
-    of_type(&dry_run.objects(), "would_lose")
-        .iter()
-        .map(describe)
-        .collect()
+    let losses = of_type(&dry_run.objects(), "would_lose");
+    dry_run.exited((!losses.is_empty()).into(), "");
+    losses.iter().map(describe).collect()
 }
 
 #[test]

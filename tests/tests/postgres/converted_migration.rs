@@ -110,7 +110,7 @@ fn a_migration_from_a_peer_reports_losses_and_states_those_allowed() {
     ];
     let run = |more: &[&str]| sandbox.run(&[&args, more].concat());
 
-    let dry_run = run(&["--dry-run", "--json"]).succeeded().objects();
+    let dry_run = run(&["--dry-run", "--json"]).exited(1, "").objects();
     assert_eq!(of_type(&dry_run, "would_lose")[0]["example"], "id=2");
     run(&["--statement", "statement"]).failed(1, "--allow-loss t.note");
     assert!(!sandbox.path("statement").exists());

@@ -27,8 +27,9 @@ pub(super) fn to_sqlite(name: &str, sql: &str) -> (Sandbox, Vec<String>) {
 }
 
 pub(super) fn convert(sandbox: &Sandbox, target: &str) -> Vec<String> {
-    let dry_run = import_latest(sandbox, target, &["--dry-run", "--json"]).succeeded();
-    import_latest(sandbox, target, &["--save-sql", "rest.sql"]).succeeded();
+    let allow = "--allow-loss=rules";
+    let dry_run = import_latest(sandbox, target, &[allow, "--dry-run", "--json"]).succeeded();
+    import_latest(sandbox, target, &[allow, "--save-sql", "rest.sql"]).succeeded();
     let describe = |object: &serde_json::Value| {
         let words = ["kind", "name"].map(|name| object[name].as_str().expect("a text"));
         words.join(" ").trim_end().to_owned()

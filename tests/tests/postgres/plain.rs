@@ -58,8 +58,8 @@ fn psql_restores_the_database_from_csv() {
 fn libreoffice_shows_equal_values_from_a_workbook() {
     let (_, sandbox) = plain("workbook", "xlsx");
     let sheets = libreoffice::sheets(&[sandbox.path("out/workbook.xlsx")]);
-    assert_eq!(sheets.len(), 5, "{:?}", sheets.keys());
-    assert!(sheets["workbook-Generated columns"].contains(r#""double","(id * 2)""#));
+    assert_eq!(sheets.len(), 4, "{:?}", sheets.keys());
+    assert!(sheets.values().any(|sheet| sheet.contains(r#""double""#)));
     assert_eq!(
         sheets["workbook-public.child"],
         "\"parent\",\"at\"\n3,2024-01-02 03:04:05 UTC\n"

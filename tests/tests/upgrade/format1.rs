@@ -228,7 +228,7 @@ fn selects_and_erases_rows_along_the_foreign_keys() {
     let printed = old_home().script(
         r#"query() { souverain import "$1" --source shop --into out.sqlite --replace --yes >&2; sqlite3 out.sqlite "$2"; }
         query $(souverain export --from $second --tenant tenant_id=2) 'SELECT note FROM "Order Lines"'
-        souverain subject map sqlite:shop.sqlite >&2
+        souverain subject map sqlite:shop.sqlite --not-personal 'Order Lines' >&2
         souverain subject erase bob@corp.test --yes >&2
         query $first "SELECT email FROM users WHERE email != ''"
         souverain drill $first -i home/identity.txt >&2"#,

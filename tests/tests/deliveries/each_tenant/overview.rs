@@ -75,7 +75,7 @@ fn failed_tenant_shows_until_it_is_mended_and_its_missed_nights_stay() {
             "+48h",
             &["log", "deliveries", "--json", "--html", "all.html"],
         )
-        .succeeded()
+        .exited(1, "")
         .objects();
     assert_eq!(judged[0]["tenant"], "cora");
     assert_eq!(judged[1]["state"], "missing");

@@ -274,7 +274,8 @@ fn status_warns_and_live_copies_wait_if_a_late_delivery_shows_a_loss_in_the_newe
             live.query_row("SELECT count(*) FROM notes", (), |row| row.get(0))
         };
         run(&home, "sync").exited(1, "waits, because the newest delivery may lack data");
-        run(&home, "status").exited(1, "in the newest delivery for acme, the table notes");
+        let status = run(&home, "status").exited(1, "");
+        assert!(status.stdout.contains("the table notes"), "{status:#?}");
         assert_eq!(count(), Ok(rows));
         run(&home, "sync --accept-smaller").succeeded();
         assert!(!run(&home, "status").succeeded().stderr.contains("Warning"));
@@ -303,7 +304,7 @@ fn late_delivery_between_a_good_and_a_smaller_one_decides_what_was_lost() {
         run(&home, "sync").exited(0, "the table notes has shrunk");
         world.put_back(&cids[1]);
         run(&home, "sync").succeeded();
-        let status = run(&home, "status").succeeded().stderr;
+        let status = run(&home, "status").exited(is_lost.into(), "").stderr;
         assert_eq!(status.contains("in the newest"), is_lost, "{status}");
 
         let operator = &world.service.operator;
@@ -319,7 +320,9 @@ fn late_delivery_between_a_good_and_a_smaller_one_decides_what_was_lost() {
 fn outcome(home: &Sandbox, cids: &[String]) -> (Vec<usize>, bool) {
     let held = home.snapshot_cids();
     let kept = (0..cids.len()).filter(|night| held.contains(&cids[*night]));
-    let status = run(home, "status").succeeded();
+    let status = run(home, "status");
+    let code = status.stderr.contains("in the newest delivery");
+    let status = status.exited(code.into(), "");
     (kept.collect(), status.stderr.contains("Warning"))
 }
 

@@ -47,7 +47,7 @@ fn files_and_tables_arrive_under_safe_names_and_are_listed() {
     assert_eq!(contents(&live.join("uploads/1/hard")), names);
     run("status").succeeded();
 
-    run("import latest --into uploads=m/files").exited(3, "is restored as a_b");
+    run("import latest --into uploads=m/files").exited(4, "is restored as a_b");
     assert_eq!(contents(&disk.outside().join("files/1/hard")), names);
     run("import latest --into app=m/plain --format csv").exited(0, "cannot hold its usual name");
     assert_eq!(tables(&disk.outside().join("plain")), 6);

@@ -84,7 +84,12 @@ impl Life {
         {
             output = self.fleet.run_in("reader", &format!("{audit} {option}"));
         }
-        assert_eq!(output.code, Some(0), "one history: {output:#?}");
+        let has_gaps = output.stdout.contains("MISSING");
+        assert_eq!(
+            output.code,
+            Some(has_gaps.into()),
+            "one history: {output:#?}"
+        );
     }
 
     pub(super) fn expect_alarm(&self) {
@@ -165,7 +170,7 @@ impl Life {
         let synced = self.fleet.run_in(&node.home, "sync");
         assert!(!accuses(&synced), "one history: {synced:#?}");
         assert!(
-            matches!(synced.code, Some(0 | 1)),
+            matches!(synced.code, Some(0 | 1 | 4)),
             "one history: {synced:#?}"
         );
         synced

@@ -11,7 +11,7 @@ fn a_table_keeps_its_shortened_name() {
         )
     };
     pair.follow(&format!(
-        "CREATE SCHEMA accounting; {} {}",
+        "CREATE TABLE other (id int); CREATE SCHEMA accounting; {} {}",
         table("paid"),
         table("refunded")
     ));

@@ -124,15 +124,16 @@ impl Shop {
     }
 }
 
-/// Runs the last command that an import has printed to undo it. Its arguments have no spaces.
-pub(super) fn undo(sandbox: &Sandbox, import: &CommandOutput) -> CommandOutput {
+/// Returns the last command that an import has printed to undo it. Its arguments have no spaces.
+fn undo_command(import: &CommandOutput) -> String {
     let mut lines = import.stdout.lines().rev();
     let command = lines.find_map(|line| line.strip_prefix("to undo: souverain "));
-    run(
-        sandbox,
-        &command.expect("prints a command").replace('\'', ""),
-    )
-    .succeeded()
+    command.expect("prints a command").replace('\'', "")
+}
+
+#[track_caller]
+pub(super) fn undo(sandbox: &Sandbox, import: &CommandOutput) -> CommandOutput {
+    run(sandbox, &undo_command(import)).succeeded()
 }
 
 #[test]

@@ -24,9 +24,9 @@ fn delivery_deletes_no_row_of_another_tenant_silently() {
     assert_eq!(shop.sql("SELECT id FROM files"), "own");
 
     shop.sql("UPDATE tickets SET user_id = 1 WHERE id = 2");
-    let dry_run = shop.put_back(&delivery, "--dry-run").succeeded();
-    dry_run.assert_stderr_has("from another tenant: tickets id=2");
-    shop.undo(&import).assert_stderr_has("tickets id=2");
+    shop.assert_refuses(&delivery, "", "from another tenant:\n  tickets id=2");
+    shop.run(&super::undo_command(&import))
+        .failed(1, "tickets id=2");
 }
 
 #[test]

@@ -21,8 +21,8 @@ value = { rule = "null", when = { key = ["api_key", "smtp_password"] }, otherwis
 owner = { rule = "null", when = { key = "theme" } }
 "#;
 const QUERY: &str = "SELECT key, value, CASE WHEN length(login) = 32 THEN 'hash' ELSE login END, length(token), note
-    FROM settings LEFT JOIN users ON id = owner ORDER BY value NULLS FIRST";
-const EXPECTED: &str = "api_key||administrator|0|ask the administrator\nsender|DESK|hash|32|-\ntheme|midnight|||\n|other|hash|32|\n";
+    FROM settings LEFT JOIN users ON id = owner ORDER BY value NULLS FIRST, key NULLS LAST";
+const EXPECTED: &str = "api_key||administrator|0|ask the administrator\n||||\nsender|DESK|hash|32|-\ntheme|midnight|||\n";
 
 #[test]
 fn conditions_select_the_same_rows_in_both_engines() {

@@ -1,4 +1,4 @@
-//! Rows whose person is uncertain stay, and the command warns.
+//! Rows whose person is uncertain are left out, and the result is incomplete.
 
 use std::fs;
 
@@ -36,7 +36,7 @@ fn assert_dump(
     (text, is_there): (&str, bool),
     warning: Option<&str>,
 ) {
-    let dump = run(sandbox, &format!("dump {arguments}")).succeeded();
+    let dump = run(sandbox, &format!("dump {arguments}")).complete_unless(&["are left out"]);
     assert_eq!(dump.stdout.contains(text), is_there, "{dump:#?}");
     assert_eq!(
         dump.stderr.contains(warning.unwrap_or("Warning")),
@@ -78,12 +78,12 @@ fn erasure_applies_to_its_own_database_among_those_with_one_name() {
     });
     erase(&sandbox, "b/crm.db", "bob@x.org");
     ok(&sandbox, "subject erasures list");
-    let warning = Some("but perhaps not from this one: 1;");
+    let warning = Some("but perhaps not from this one: 1 (id=2);");
     for place in ["", ".car --home new -i home/identity.txt --erasures list"] {
         assert_dump(
             &sandbox,
             &format!("{a}{place} users"),
-            ("bob", true),
+            ("bob", false),
             warning,
         );
         assert_dump(
@@ -95,7 +95,7 @@ fn erasure_applies_to_its_own_database_among_those_with_one_name() {
         assert_dump(
             &sandbox,
             &format!("{both}{place} crm/users"),
-            ("bob", true),
+            ("bob", false),
             warning,
         );
         assert_dump(
@@ -110,14 +110,14 @@ fn erasure_applies_to_its_own_database_among_those_with_one_name() {
     assert_dump(
         &sandbox,
         &format!("{a} users"),
-        ("alice", true),
-        Some("from this one: 2;"),
+        ("alice", false),
+        Some("from this one: 2 (id=1, id=2);"),
     );
 }
 
 #[test]
-fn partial_agreement_erases_nobody() {
-    for (change, who, kept) in [
+fn partial_agreement_leaves_rows_out_and_names_them() {
+    for (change, who, doubtful) in [
         (
             "UPDATE users SET email = 'carl@x.org', first_name = 'Carl' WHERE id = 1",
             "carl@x.org",
@@ -145,16 +145,14 @@ fn partial_agreement_erases_nobody() {
         let old = ok(&sandbox, "export sqlite:app.db");
         sandbox.sqlite("app.db", change);
         erase(&sandbox, "app.db", who);
-        let warning = "rows of users that are restored, although they have the key or an identifier of an erased person, but too little else agrees: 1;";
+        let warning = Some("but too little else agrees: 1 (id=");
+        let dump = format!("{old} users");
+        assert_dump(&sandbox, &dump, (doubtful, false), warning);
         assert_dump(
             &sandbox,
-            &format!("{old} users"),
-            (kept, true),
-            Some(warning),
-        );
-        assert_eq!(
-            ok(&sandbox, &format!("dump {old} orders --format csv")),
-            "id,user_id\n1,1\n2,2"
+            &format!("{dump} --ignore-erasures"),
+            (doubtful, true),
+            Some("erase"),
         );
     }
 }

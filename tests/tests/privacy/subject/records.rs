@@ -51,7 +51,7 @@ fn records_stay_and_personal_rows_go() {
     assert!(shop.map_text().contains("from = \"companies.user_id\""));
     let old = shop.ok("export DB");
     shop.sql("DELETE FROM sites WHERE id = 3");
-    shop.ok("subject erase ann@corp.test --all-tenants --yes");
+    shop.ok("subject erase ann@corp.test --all-tenants --yes --allow-ownerless");
     assert_erased(&shop, &old);
 }
 
@@ -63,14 +63,14 @@ fn last_tenant_erases_the_account_with_a_map_of_owners() {
     assert!(shop.map_text().contains(OWNERS), "{}", shop.map_text());
     let old = shop.ok("export DB");
     let first = shop
-        .run("subject erase ann@corp.test --tenant company_id=2 --yes")
+        .run("subject erase ann@corp.test --tenant company_id=2 --yes --allow-ownerless")
         .succeeded();
     first.assert_stderr_has("this tenant keeps rows of the person in users");
     assert!(
         shop.sql(CONTENT)
             .starts_with("1|ann@corp.test|Ann Archer\n1\n2\n3\nphone\n")
     );
-    shop.ok("subject erase ann@corp.test --tenant company_id=1 --yes");
+    shop.ok("subject erase ann@corp.test --tenant company_id=1 --yes --allow-ownerless");
     assert_erased(&shop, &old);
 
     fs::write(
@@ -83,22 +83,23 @@ fn last_tenant_erases_the_account_with_a_map_of_owners() {
 }
 
 #[test]
-fn warns_of_the_last_owner_also_in_a_dry_run() {
+fn last_owner_needs_consent_also_in_a_dry_run() {
     let shop = Shop::with(Engine::Sqlite, COMPANIES);
     let erase = |who: &str, option: &str| {
         shop.run(&format!(
             "subject erase {who}@corp.test --all-tenants {option}"
         ))
-        .succeeded()
     };
-    assert!(!erase("cy", "--dry-run").stderr.contains("the person is"));
+    let cy = erase("cy", "--dry-run").succeeded();
+    assert!(!cy.stderr.contains("the person is"));
     for option in ["--dry-run", "--yes"] {
-        let ann = erase("ann", option);
+        erase("ann", option).failed(1, "--allow-ownerless");
+        let ann = erase("ann", &format!("{option} --allow-ownerless")).succeeded();
         ann.assert_stderr_has("is the owner of companies.id=1");
         ann.assert_stderr_has("is the last administrator of companies.id=2");
     }
-    erase("bob", "--yes");
-    erase("cy", "--dry-run").assert_stderr_has("is the last member of companies.id=2");
+    erase("bob", "--yes --allow-ownerless").succeeded();
+    erase("cy", "--dry-run --allow-ownerless").exited(0, "is the last member of companies.id=2");
 }
 
 #[test]
@@ -107,7 +108,7 @@ fn data_of_the_person_in_kept_records_is_named() {
     shop.ok("subject map DB --not-personal companies");
     shop.sql("UPDATE products SET label = 'Ask Ann@corp.test.'; UPDATE sites SET label = 'by Ann Archer'");
     let erased = shop
-        .run("subject erase ann@corp.test --all-tenants --yes")
+        .run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless")
         .succeeded();
     erased.assert_stderr_has("the person's address in products.label");
     erased.assert_stderr_has("data of the person in sites.label");
@@ -120,7 +121,7 @@ fn membership_goes_whatever_its_name_and_a_checked_choice_stops_nothing() {
         ALTER TABLE users ADD week_start text NOT NULL DEFAULT 'monday' CHECK (week_start IN ('monday', 'sunday'))";
     let shop = Shop::with(Engine::Sqlite, &format!("{COMPANIES}; {more}"));
     let erased = shop
-        .run("subject erase ann@corp.test --all-tenants --yes")
+        .run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless")
         .succeeded();
     erased.assert_stderr_has("users.week_start keeps its value");
     erased.assert_stderr_has("is the last administrator of companies.id=2");
@@ -331,7 +332,7 @@ fn address_in_a_row_of_a_tenant_keeps_the_request_open() {
     let payload = "ALTER TABLE hooks ADD payload text; UPDATE hooks SET payload = '{\"by\":\"Ann@corp.test\"}'";
     let shop = forge(&format!("{FORGE}; {payload}"));
 
-    let output = shop.run("subject erase ann@corp.test --all-tenants --yes");
+    let output = shop.run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless");
     output
         .succeeded()
         .assert_stderr_has("address in hooks.payload");

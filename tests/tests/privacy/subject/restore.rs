@@ -160,7 +160,7 @@ fn full_text_index_of_sqlite_keeps_no_deleted_words() {
 }
 
 #[test]
-fn other_holders_of_a_key_and_later_accounts_stay() {
+fn earlier_holder_of_a_key_is_in_doubt_and_later_accounts_stay() {
     let shop = Shop::new(Engine::Sqlite);
     let rename = |email: &str| {
         shop.sql(&format!("UPDATE users SET email = '{email}', name = '{email}', birth_date = '{email}' WHERE id = 9"))
@@ -171,12 +171,13 @@ fn other_holders_of_a_key_and_later_accounts_stay() {
     shop.ok("subject erase users.id=9 --yes");
     shop.sql("INSERT INTO users (email, name) VALUES ('later@example.org', 'x'), ('carol@example.org', 'carol@example.org')");
     let later = shop.ok("export DB");
-    for (cid, expected) in [
-        (earlier, "9|earlier@example.org\n"),
-        (later, "9|later@example.org\n10|carol@example.org\n"),
+    for (cid, code, expected) in [
+        (earlier, 4, ""),
+        (later, 0, "9|later@example.org\n10|carol@example.org\n"),
     ] {
         let target = shop.new_target(&cid);
-        shop.ok(&format!("import {cid} --into {target}"));
+        shop.run(&format!("import {cid} --into {target}"))
+            .exited(code, "");
         assert_eq!(
             shop.sql_in(&target, "SELECT id, email FROM users WHERE id > 8"),
             expected

@@ -136,13 +136,13 @@ fn restore_repeats_the_decision_on_a_shared_account() {
 }
 
 #[test]
-fn snapshot_without_the_tenants_keeps_the_rows_with_a_warning() {
+fn snapshot_without_the_tenants_loses_the_rows_in_doubt() {
     let shop = Shop::with_map(Engine::Sqlite, CLINICS, MAP);
     let old = shop.ok("export DB --table subscribers");
     shop.ok("subject erase kim@home.test --tenant clinics.id=1 --yes");
-    let dump = shop.run(&format!("dump {old} subscribers")).succeeded();
+    let dump = shop.run(&format!("dump {old} subscribers")).incomplete();
     assert!(
-        dump.stdout.contains("second topic") && dump.stderr.contains("does not show their tenant"),
+        !dump.stdout.contains("second topic") && dump.stderr.contains("does not show their tenant"),
         "{dump:#?}"
     );
 }

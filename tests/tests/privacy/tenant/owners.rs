@@ -85,7 +85,7 @@ fn draft_withholds_all_of_others_and_two_answers_complete_the_copy_in_each_engin
 fn dry_run_counts_by_owner_and_warns_only_of_unexplained_rows() {
     let sandbox = drafted();
     sandbox.sqlite("a.db", "INSERT INTO shares VALUES ('gone', 'other')");
-    let made = export(&sandbox, &format!("{MAPPED} --dry-run --json")).succeeded();
+    let made = export(&sandbox, &format!("{MAPPED} --dry-run --json")).incomplete();
     let printed = made.stdout + &made.stderr;
     for counts in [
         r#"{"personal":1,"tenant":1,"unexplained":1}"#,
@@ -94,7 +94,7 @@ fn dry_run_counts_by_owner_and_warns_only_of_unexplained_rows() {
     ] {
         assert!(printed.contains(counts), "{printed}");
     }
-    assert_eq!(printed.matches("unowned-rows").count(), 1, "{printed}");
+    assert_eq!(printed.matches(r#""unowned-rows""#).count(), 1, "{printed}");
 }
 
 #[test]
@@ -323,7 +323,7 @@ fn put_back_of_a_delivery_ends_a_new_membership_and_keeps_the_person() {
     answer(&sandbox, "users");
     let made = export(&sandbox, MAPPED);
     sandbox.sqlite("a.db", "INSERT INTO users VALUES (4, 'dan', 'd', '1990-01-01', 't'); INSERT INTO members VALUES (1, 4)");
-    import(&sandbox, &made, "--put-back").succeeded();
+    import(&sandbox, &made, "--put-back --delete-older-rows").succeeded();
     assert_eq!(
         sandbox
             .sqlite("a.db", "SELECT max(id), max(user_id) FROM users, members")
