@@ -49,7 +49,7 @@ fn name_stands_for_peer_address_log_and_keys() {
         .failed(3, "");
     lyon.run(&["pull", &cid, "--peer", "pariss"])
         .failed(2, "did you mean `paris`");
-    let removed = paris.run(&["peer", "remove", "lyon"]).succeeded();
+    let removed = paris.run(&["peer", "remove", "lyon"]).incomplete();
     assert_eq!(
         removed.stderr.matches("ends this").count(),
         3,

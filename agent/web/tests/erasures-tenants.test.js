@@ -63,7 +63,7 @@ test('warns if the snapshot does not show the tenant', async () => {
   const car = service.snapshot();
   service.sql('ALTER TABLE users ADD tenant_id INT DEFAULT 1');
   service.erase(ALICE, '--tenant', 'tenant_id=1');
-  assert.deepEqual(summary(await service.compare(car)), [0, 0, 'doubt-tenant']);
+  assert.deepEqual(summary(await service.compare(car)), [1, 0, 'doubt-tenant']);
 });
 
 test('limits an erasure to the schema of its tenant', async () => {

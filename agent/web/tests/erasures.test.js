@@ -58,13 +58,13 @@ test('finds rows that the application had deleted before the erasure', async () 
   assert.deepEqual(summary(await service.compare(car)), [12, 2]);
 });
 
-test('keeps an earlier holder of the key or of the address, and warns', async () => {
+test('leaves out an earlier holder of the key or of the address, and warns', async () => {
   const service = new Service(USERS);
   const car = service.snapshot();
   service.sql(`DELETE FROM users; INSERT INTO users VALUES (8, '${ALICE}', 'Cook')`);
   service.erase(ALICE);
   const applied = await service.compare(car);
-  assert.deepEqual([applied.changes.size, applied.warnings.map(({ code, table, rows }) => [code, table, rows])], [0, [['doubt-similar', 'users', 2]]]);
+  assert.deepEqual([applied.changes.size, applied.warnings.map(({ code, table, rows }) => [code, table, rows])], [1, [['doubt-similar', 'users', 2]]]);
 });
 
 test('counts the erased rows that can be those of an earlier holder', async () => {
@@ -122,12 +122,12 @@ test('warns of rows whose owner the export left out', async () => {
   assert.ok((await service.compare(car)).codes.includes('doubt-orphans'));
 });
 
-test('changes nothing in another database with the same tables, and warns', async () => {
+test('doubts the rows of another database with the same tables', async () => {
   const service = new Service(USERS);
   service.sqlite('other.sqlite', USERS);
   service.souverain('export', 'sqlite:other.sqlite', '--car', 'other.car');
   service.erase(ALICE);
-  assert.deepEqual(summary(await service.compare('other.car')), [0, 0, 'doubt-database']);
+  assert.deepEqual(summary(await service.compare('other.car')), [1, 0, 'doubt-database']);
 });
 
 test('warns of an identifier in a table that the erasure does not describe', async () => {
@@ -136,7 +136,7 @@ test('warns of an identifier in a table that the erasure does not describe', asy
   service.sql('DROP TABLE zq');
   service.setMap('[personal.users]\nidentifiers = ["email"]');
   service.erase(ALICE);
-  assert.deepEqual(summary(await service.compare(car)), [1, 0, 'doubt-table']);
+  assert.deepEqual(summary(await service.compare(car)), [2, 0, 'doubt-table']);
 });
 
 test('refuses a table whose `via` had another name', async () => {
@@ -156,7 +156,7 @@ test('tells databases with the same name apart', async () => {
     service.souverain('car', 'export', service.souverain('export', url).trim(), car);
   }
   service.erase(ALICE);
-  assert.deepEqual([summary(await service.compare('new.car')), summary(await service.compare('old.car'))], [[1, 0], [0, 0, 'doubt-database']]);
+  assert.deepEqual([summary(await service.compare('new.car')), summary(await service.compare('old.car'))], [[1, 0], [1, 0, 'doubt-database']]);
 });
 
 test('knows every word by which the program chooses columns', async () => {

@@ -72,7 +72,7 @@ test('a malformed label is refused, and one for a missing name gives a warning',
 test('a workbook has the generated columns, and the download of a person names them', () => {
   service.souverain('import', 'shop.car', '--into', 'plain', '--format', 'xlsx');
   service.souverain('subject', 'export', 'bob@example.org', '-o', 'bob', '--format', 'xlsx');
-  for (const [folder, sheet, cells] of [['plain', 1, />due<.*>is paid</], ['bob', 3, />bills<.*>due<.*>net \* 1.2<.*>is paid</]]) {
+  for (const [folder, sheet, cells] of [['plain', 2, />due<.*>is paid</], ['bob', 3, />bills<.*>due<.*>net \* 1.2<.*>is paid</]]) {
     const { path } = service.files(folder).find((file) => file.path.endsWith('.xlsx'));
     service.run('python3', ['-m', 'zipfile', '--extract', path, `${path}.parts`]);
     assert.match(readFileSync(service.path(`${path}.parts/xl/worksheets/sheet${sheet}.xml`), 'utf8'), cells);

@@ -1,7 +1,7 @@
 // The reader says the same about the log of a tenant as the program.
 
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { before, test } from 'node:test';
@@ -32,7 +32,9 @@ function bundle(name, ...options) {
 async function compareReports(name, until) {
   const options = until ? ['--until', new Date(until).toISOString()] : [];
   const convert = (member, value) => (typeof value === 'string' && /^\d{4}-\d\d-\d\dT/.test(value) ? Date.parse(value) : value);
-  const json = run(0, 'none', '--json', 'log', 'deliveries', name, '--vkey', key, ...options);
+  const args = ['--home', 'none', '--quiet', '--json', 'log', 'deliveries', name, '--vkey', key, ...options];
+  const { stdout, status } = spawnSync(process.env.SOUVERAIN, args, { cwd: scratch.folder, env, encoding: 'utf8' });
+  const json = stdout.trim().split('\n').filter((line) => JSON.parse(line).type !== 'error').join('\n');
   const lines = json.replace(/_(\w)(?=\w*":)/g, (_, letter) => letter.toUpperCase()).split('\n').map((line) => JSON.parse(line, convert));
   for (const line of lines) ['v', 'type', 'tenant'].forEach((member) => delete line[member]);
   const log = await verifyBundle(scratch.read(name), { key });
@@ -40,6 +42,7 @@ async function compareReports(name, until) {
   // Only a holder of the rounds can doubt a delivery. A part of the log lacks the entry that names them.
   const ofRounds = { doubtful: 0, ...log.first === 0 && { label: Buffer.from(await labelOf(rounds, log)).toString('hex') } };
   assert.deepEqual({ ...report, ...ofRounds }, { ...lines.at(-1), periods: lines.slice(0, -1) });
+  assert.equal(status, report.missing ? 1 : 0);
   return report;
 }
 

@@ -49,7 +49,7 @@ const faults = (session) => session.place.result.faults.map(({ name, code }) => 
 /** Writes the second download with one changed bit in a member. */
 function alter(member, offset) {
   const bytes = Buffer.from(scratch.read('week2.zip'));
-  bytes[bytes.indexOf(scratch.read(`week2/${member}`)) + offset] ^= 1;
+  bytes[bytes.lastIndexOf(scratch.read(`week2/${member}`)) + offset] ^= 1;
   scratch.write('altered.zip', bytes);
   return 'altered.zip';
 }
@@ -100,7 +100,7 @@ test('a delivery for an older key is named until that key comes, also with a pas
 });
 
 test('a list that the log names is missed, with any log key', async () => {
-  const delivery = ['week2/delivery.car', 'week2/log.car', KEY];
+  const delivery = ['week1/delivery.car', 'week2/log.car', KEY];
   assert.equal((await open(...delivery)).listDoubt, 'missing');
   const session = await open(...delivery, 'week2/log-key.txt', 'week1.zip', 'older-list.txt');
   session.give({ logKey: scratch.souverain('log', 'vkey') });

@@ -18,6 +18,8 @@ def read_cell(cell, formats):
     if cell.get("t") == "inlineStr":
         return "".join(unescape(run.text) for run in cell.findall(".//{*}t"))
     value = cell.findtext("{*}v")
+    if value is None:
+        return ""
     if cell.get("t") == "b":
         return value == "1"
     return [float(value), formats[int(cell.get("s", 0))]]

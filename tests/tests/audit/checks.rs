@@ -180,7 +180,7 @@ fn stale_export_and_overdue_request_are_fixed() {
 #[test]
 fn counts_the_share_that_an_export_left_out() {
     let sandbox = Sandbox::new();
-    shell(&sandbox, "mkdir data; touch data/a data/b; printf 'a\\nb\\ngone\\n' > list; souverain export data --files-from list").succeeded();
+    shell(&sandbox, "mkdir data; touch data/a data/b; printf 'a\\nb\\ngone\\n' > list; souverain export data --files-from list").incomplete();
     let found = evidence(Findings::of(&sandbox).one("portability-completeness", "fail"));
     assert!(
         found.contains(": 3. Missing or incomplete: 1, or 25 %"),

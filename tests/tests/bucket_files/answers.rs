@@ -164,12 +164,12 @@ fn bytes_that_contradict_their_md5_are_read_again_and_reported() {
             answer
         }
     });
-    let exported = lab.run("export @/up").succeeded();
+    let exported = lab.run("export @/up").incomplete();
     exported.assert_stderr_has("./always did not match the MD5");
     exported.assert_stderr_has("./large did not match the MD5");
     exported.assert_stderr_has("once\" did not match the MD5 in its ETag until");
     assert!(!exported.stderr.contains("kms did not"), "{exported:?}");
-    assert_eq!(lab.home.ok(&["dump", "latest", "once"]), "100");
+    assert_eq!(lab.home.incomplete(&["dump", "latest", "once"]), "100");
 
     lab.proxy.forward_all();
     let exported = lab.run("export @/up").succeeded();
@@ -212,7 +212,7 @@ fn object_that_is_archived_after_its_export_can_be_skipped() {
     answer(&["md5", "parts"]);
     let night = "export @/up --exclude *.gone --accept-smaller --purge-deleted now";
     lab.run(night).failed(1, "--skip-unreadable");
-    let skipped = lab.run(&format!("{night} --skip-unreadable")).succeeded();
+    let skipped = lab.run(&format!("{night} --skip-unreadable")).incomplete();
     skipped.assert_stderr_has("./md5 cannot be read, and is left out");
     skipped.assert_stderr_has("./parts cannot be read, and is left out");
     assert!(lab.restored("back") == [("readable".into(), noise(3, 9000))].into());

@@ -92,7 +92,7 @@ fn excluded_objects_and_own_copies_are_not_read() {
     lab.put("cache/CACHEDIR.TAG", tag);
     lab.ok("copy add vault @/copies");
     lab.home.write("list", "keep\r\nmissing\r\n");
-    let listed = lab.run("export @ --files-from list").succeeded();
+    let listed = lab.run("export @ --files-from list").incomplete();
     listed.assert_stderr_has("./missing is in the list of files");
     lab.home.ok(&["copy", "latest", "--to", "vault"]);
     assert_eq!(Vec::from_iter(lab.restored("listed").keys()), ["keep"]);
@@ -131,7 +131,7 @@ fn objects_that_change_after_the_listing_are_read_anew_or_reported() {
         }
         forward()
     });
-    let exported = lab.run("export @/up").succeeded();
+    let exported = lab.run("export @/up").incomplete();
     exported.assert_stderr_has("./gone vanished before it was read");
     exported.assert_stderr_has("./torn changed while it was read, and has zeros from byte 8388608");
     let files = lab.restored("back");
@@ -163,7 +163,7 @@ fn refusals_name_their_cause_and_leave_no_snapshot() {
     lab.run("export @/up").failed(1, "s3:GetObject");
     assert!(lab.home.snapshot_cids().is_empty());
 
-    let skipped = lab.run("export @/up --skip-unreadable").succeeded();
+    let skipped = lab.run("export @/up --skip-unreadable").incomplete();
     skipped.assert_stderr_has("./secret cannot be read, and is left out");
     lab.run("import latest --into @/up --replace --yes")
         .failed(1, "would delete \"secret\"");

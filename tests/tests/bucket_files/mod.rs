@@ -104,7 +104,8 @@ impl Lab {
 
     /// Restores the latest snapshot to a new directory, and returns its files.
     fn restored(&self, directory: &str) -> BTreeMap<String, Vec<u8>> {
-        self.home.ok(&["import", "latest", "--into", directory]);
+        let import = self.home.run(&["import", "latest", "--into", directory]);
+        import.complete_unless(&["incomplete-snapshot"]);
         self.files(directory)
     }
 

@@ -26,7 +26,7 @@ fn patterns_select_only_the_objects_of_the_tenant() {
     let lab = with_files("files-tenant");
     let export = "export sqlite:saas.db --tenant tenants.id=1";
     let command = format!("{export} --files @/up/{{id}}/** --files @/docs/{{docs.path}}");
-    let exported = lab.run(&command).succeeded();
+    let exported = lab.run(&command).incomplete();
     exported.assert_stderr_has("not files in s3://files-tenant/docs: 2");
     let mut fetched = lab.fetched();
     fetched.sort();

@@ -26,8 +26,8 @@ fn assert_kept_until_accepted(acme: &Sandbox, gap: &str, night: impl Fn()) {
     let complete = acme.snapshot_cids().remove(0);
     for _night in 0..2 {
         night();
-        run(acme, "sync").exited(0, gap);
-        run(acme, "status").exited(0, "incomplete");
+        run(acme, "sync").exited(4, gap);
+        run(acme, "status").exited(1, "incomplete");
         assert!(acme.snapshot_cids().contains(&complete));
     }
     run(acme, "sync --accept-smaller").succeeded();
@@ -84,7 +84,7 @@ fn delivery_without_files_goes_once_a_later_one_has_them() {
     let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
     fs::rename(operator.path("uploads/1"), operator.path("away")).expect("renames");
     run(operator, "run nightly");
-    run(&acme, "sync").exited(0, "--accept-smaller");
+    run(&acme, "sync").exited(4, "--accept-smaller");
     assert_eq!(acme.snapshot_cids().len(), 2);
     fs::rename(operator.path("away"), operator.path("uploads/1")).expect("renames");
     service.deliver();

@@ -158,7 +158,7 @@ fn exact_values_return_with_and_without_a_key() {
              UPDATE keyed SET j = '1', newer = newer WHERE id = 2; INSERT INTO loose VALUES ({values});
              UPDATE reals SET v = 2; UPDATE reals SET name = 'B' WHERE name = 'b'"
         ));
-        shop.import("--put-back").succeeded();
+        shop.import("--put-back").incomplete();
         assert_eq!(shop.rows(), wanted);
         shop.database
             .execute("UPDATE reals SET name = 'A', tenant_id = 2 WHERE name = 'a'");

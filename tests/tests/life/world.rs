@@ -172,7 +172,9 @@ impl World {
     }
 
     pub(super) fn ok(&self, home: &str, line: &str) -> String {
-        self.run(home, line).succeeded().stdout
+        self.run(home, line)
+            .complete_unless(&["delivery-smaller"])
+            .stdout
     }
 
     /// Kills a command after a share of its last duration, so that the kill hits a build of any speed.

@@ -34,7 +34,8 @@ const LARGE: &str = "CREATE TABLE large (id int AUTO_INCREMENT PRIMARY KEY, up i
 fn exported(source: &MysqlDatabase<'_>, sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
     source.execute(sql);
-    sandbox.ok(&["export", &source.url()]);
+    let export = sandbox.run(&["export", &source.url()]);
+    export.complete_unless(&["the history of versioned table"]);
     sandbox
 }
 

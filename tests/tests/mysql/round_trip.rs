@@ -98,7 +98,7 @@ fn sequences_and_other_objects_of_mariadb_come_back() {
             .contains("history of versioned table v")
     );
     for _ in 0..2 {
-        import(&sandbox, &target.url(), &["--replace", "--yes"]).succeeded();
+        import(&sandbox, &target.url(), &["--replace", "--yes"]).incomplete();
         assert_eq!(target.dump(), source.dump());
     }
     assert_eq!(target.query("INSERT INTO t () VALUES () RETURNING n"), "11");

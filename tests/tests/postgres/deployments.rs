@@ -92,7 +92,9 @@ fn exports_from_a_standby_and_chooses_among_hosts() {
         ("prefer-standby", true),
         ("any", true),
     ] {
-        let ran = sandbox.run(&["export", &hosts("shop", kind)]).succeeded();
+        let ran = sandbox
+            .run(&["export", &hosts("shop", kind)])
+            .complete_unless(&["missing-rows"]);
         assert_eq!(ran.stderr.contains(warning), is_standby, "{ran:#?}");
     }
     let series = sandbox.ok(&["list", "--source", &hosts("shop", "any")]);

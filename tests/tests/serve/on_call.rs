@@ -323,7 +323,8 @@ fn agent_of_a_tenant_reports_lost_data_until_it_is_accepted() {
     ] {
         host.sandbox.sqlite("shop.db", change);
         host.run("run nightly").succeeded();
-        host.run("--home node sync").succeeded();
+        host.run("--home node sync")
+            .complete_unless(&["delivery-smaller"]);
     }
     host.write(
         "node/serve.toml",
@@ -336,7 +337,7 @@ fn agent_of_a_tenant_reports_lost_data_until_it_is_accepted() {
         "{error}"
     );
     assert_eq!(host.alerts("all", 1)[0]["kind"], "delivery_smaller");
-    host.run("--home node status").succeeded();
+    host.run("--home node status").failed(1, "has shrunk");
     host.run("--home node sync --accept-smaller").succeeded();
     assert!(host.alerts("all", 2)[1]["ended"].is_string());
 }

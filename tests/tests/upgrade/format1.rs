@@ -140,7 +140,7 @@ fn looks_into_snapshots_as_into_new_ones() {
     let run = |args: &[&str]| {
         home.0
             .run(&[args, &["--json"]].concat())
-            .succeeded()
+            .complete_unless(&["unreadable-snapshots"])
             .objects()
     };
     // The hash of a file with holes depends on the block size of its file system.

@@ -44,7 +44,7 @@ fn copies_for_other_recipients_are_complete() {
 fn keys_are_only_destroyed_with_all_capsules_that_contain_them() {
     let home = old_home();
     let forgotten = home
-        .script("souverain forget $erasable_1 --yes 2>&1")
+        .script("souverain forget $erasable_1 --yes 2>&1 || [ $? = 4 ]")
         .stdout;
     assert!(forgotten.contains("--erase"), "{forgotten}");
     assert!(index_has_capsule(&home));

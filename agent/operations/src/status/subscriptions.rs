@@ -88,10 +88,16 @@ pub(super) fn report(
         let mut health = subscription.health(home.path())?;
         let copies = live_copy::health(home.path(), &subscription)?;
         let lacking = lacking_data(&subscription, &health);
-        health.problem = health
-            .problem
-            .or_else(|| copies.iter().find_map(|copy| copy.problem.clone()))
-            .or(lacking);
+        let of_copy = copies.iter().find_map(|copy| copy.problem.clone());
+        // The hint of a copy that waits says what consent deletes.
+        let of_data = match (of_copy, lacking) {
+            (Some(copy), Some(lacking)) => Some(Problem {
+                what: format!("{}; {}", copy.what, lacking.what),
+                hint: copy.hint,
+            }),
+            (copy, lacking) => copy.or(lacking),
+        };
+        health.problem = health.problem.or(of_data);
         let short_promises = subscription.short_promises(&health.promises);
         let newest = subscription.received.values().max_by_key(|one| one.seq);
         on_event(Event::Subscription(&Subscribed {

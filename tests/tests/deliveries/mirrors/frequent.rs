@@ -57,7 +57,7 @@ impl World {
 fn last_one_before_a_loss_comes_from_the_mirror_after_the_store_is_lost() {
     let mut world = start();
     let before_loss = world.frequently(World::hide_loss);
-    run(&world.acme, "sync").exited(0, &format!("{before_loss}, so it comes from"));
+    run(&world.acme, "sync").exited(4, &format!("{before_loss}, so it comes from"));
     world.assert_spared(&before_loss);
     assert_eq!(notes(&world.acme, "latest"), "bit brace chisel");
 }
@@ -109,7 +109,7 @@ fn rules_wait_for_a_lost_one_behind_a_thinned_one() {
     world.move_mirror("vault", "away");
     run(&world.acme, "sync").exited(0, "it could have a delivery");
     world.move_mirror("away", "vault");
-    run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+    run(&world.acme, "sync").exited(4, "the table notes has shrunk");
     assert_eq!(notes(&world.acme, &first), "anvil axe");
 }
 
@@ -133,7 +133,7 @@ fn late_one_is_compared_with_one_that_the_rules_have_thinned() {
     world.move_mirror("vault", "away");
     sync(&world.acme);
     world.move_mirror("away", "vault");
-    run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+    run(&world.acme, "sync").exited(4, "the table notes has shrunk");
     world.assert_spared(&before_loss);
 }
 

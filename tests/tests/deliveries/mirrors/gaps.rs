@@ -140,7 +140,7 @@ fn rules_spare_the_delivery_before_a_loss_of_files_that_new_ones_hide() {
     service.deliver();
     assert_eq!(sync(&new).len(), 1);
     run(&new, "subscribe -i old.key --into live --keep-last 1").succeeded();
-    run(&new, "sync").exited(0, "less than half of its size");
+    run(&new, "sync").exited(4, "less than half of its size");
     service.deliver();
     sync(&new);
     let kept = new.snapshot_cids();
@@ -168,7 +168,7 @@ fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
             let from = format!("{} --from {} --keep-last 1", order[0], order[1]);
             let (home, joined) = join(&world.acme, &from);
             joined.succeeded();
-            run(&home, "sync").exited(0, "the table notes has shrunk");
+            run(&home, "sync").exited(4, "the table notes has shrunk");
             let kept = home.snapshot_cids();
             let held = Vec::from_iter(kept.iter().map(|cid| notes(&home, cid)));
             for last in lasts {
@@ -194,7 +194,7 @@ fn late_delivery_is_compared_with_one_that_the_rules_have_forgotten() {
     assert_eq!(home.snapshot_cids(), [&*cids[2]]);
 
     run(&home, &format!("subscribe --from {}", world.path("vault"))).succeeded();
-    run(&home, "sync").exited(0, "the table notes has shrunk");
+    run(&home, "sync").exited(4, "the table notes has shrunk");
     assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
 }
 
@@ -219,7 +219,7 @@ fn rules_wait_for_a_missing_delivery_until_it_comes_or_the_tenant_accepts_the_ga
     assert_eq!(other.snapshot_cids(), [&*cids[2]]);
 
     world.put_back(&cids[1]);
-    run(&patient, "sync").exited(0, "the table notes has shrunk");
+    run(&patient, "sync").exited(4, "the table notes has shrunk");
     run(&patient, "forget --keep-last 1 --yes").succeeded();
     assert_eq!(patient.snapshot_cids(), [&*cids[0], &cids[2]]);
     run(&patient, "status").exited(0, "lost data of notes");
@@ -274,8 +274,7 @@ fn status_warns_and_live_copies_wait_if_a_late_delivery_shows_a_loss_in_the_newe
             live.query_row("SELECT count(*) FROM notes", (), |row| row.get(0))
         };
         run(&home, "sync").exited(1, "waits, because the newest delivery may lack data");
-        let status = run(&home, "status").exited(1, "");
-        assert!(status.stdout.contains("the table notes"), "{status:#?}");
+        run(&home, "status").exited(1, "in the newest delivery for acme, the table notes");
         assert_eq!(count(), Ok(rows));
         run(&home, "sync --accept-smaller").succeeded();
         assert!(!run(&home, "status").succeeded().stderr.contains("Warning"));
@@ -301,9 +300,9 @@ fn late_delivery_between_a_good_and_a_smaller_one_decides_what_was_lost() {
             &format!("{} --keep-last 1", world.path("partial")),
         );
         joined.succeeded();
-        run(&home, "sync").exited(0, "the table notes has shrunk");
+        run(&home, "sync").exited(4, "the table notes has shrunk");
         world.put_back(&cids[1]);
-        run(&home, "sync").succeeded();
+        run(&home, "sync").complete_unless(&["delivery-smaller"]);
         let status = run(&home, "status").exited(is_lost.into(), "").stderr;
         assert_eq!(status.contains("in the newest"), is_lost, "{status}");
 
@@ -321,9 +320,9 @@ fn outcome(home: &Sandbox, cids: &[String]) -> (Vec<usize>, bool) {
     let held = home.snapshot_cids();
     let kept = (0..cids.len()).filter(|night| held.contains(&cids[*night]));
     let status = run(home, "status");
-    let code = status.stderr.contains("in the newest delivery");
-    let status = status.exited(code.into(), "");
-    (kept.collect(), status.stderr.contains("Warning"))
+    let fails = status.stderr.contains("in the newest delivery");
+    let status = status.exited(fails.into(), "");
+    (kept.collect(), fails || status.stderr.contains("Warning"))
 }
 
 #[test]

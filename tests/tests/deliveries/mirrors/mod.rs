@@ -73,7 +73,7 @@ impl World {
             &self.service.operator,
             &format!("subject erase {ALICE} --yes"),
         )
-        .succeeded();
+        .incomplete();
         self.service.add_note("auger");
         self.deliver();
     }

@@ -70,7 +70,7 @@ impl World {
 
     pub(super) fn assert_kept(&self, before_loss: &str) {
         assert_eq!(notes(&self.acme, before_loss), "anvil axe awl");
-        run(&self.acme, "status").exited(0, "the table notes has shrunk from 3 rows");
+        run(&self.acme, "status").exited(1, "the table notes has shrunk from 3 rows");
     }
 }
 
@@ -79,7 +79,7 @@ fn last_delivery_before_a_loss_comes_from_the_mirror_after_the_store_is_lost() {
     let world = start();
     let before_loss = world.gain_and_lose();
     world.lose_store();
-    let synced = run(&world.acme, "sync").exited(0, &format!("{before_loss}, so it comes from"));
+    let synced = run(&world.acme, "sync").exited(4, &format!("{before_loss}, so it comes from"));
     assert!(!synced.stderr.contains("no longer has"), "{synced:#?}");
     world.assert_kept(&before_loss);
     assert_eq!(world.service.periods(), ["confirmed"; 4]);
@@ -160,7 +160,7 @@ fn lost_round_at_a_mirror_does_not_accuse_the_restored_server() {
     fs::rename(world.path("away"), world.path("vault")).expect("moves");
     world.stop_server();
     assert_eq!(sync(&world.acme).len(), 2);
-    run(&world.acme, "status").succeeded();
+    run(&world.acme, "status").exited(1, "the table notes has shrunk");
 }
 
 #[test]
@@ -170,10 +170,10 @@ fn mirror_is_not_behind_for_erasures_that_a_restored_server_logs_again() {
     world.restore_after(|world| {
         let before_loss = world.gain_and_lose();
         let erase = format!("subject erase {ALICE} --yes");
-        run(&world.service.operator, &erase).succeeded();
+        run(&world.service.operator, &erase).incomplete();
         before_loss
     });
-    let synced = run(&world.acme, "sync").exited(0, "asked the mirror");
+    let synced = run(&world.acme, "sync").exited(4, "asked the mirror");
     assert!(!synced.stderr.contains("is behind"), "{synced:#?}");
 }
 
@@ -211,8 +211,8 @@ fn lost_delivery_stays_wanted_until_each_mirror_has_answered() {
         let before_loss = world.gain_and_lose();
         world.lose_store();
         fs::rename(world.path("vault"), world.path("away")).expect("moves");
-        for _ in 0..2 {
-            run(&world.acme, "sync").exited(0, "it could have a delivery");
+        for code in [4, 0] {
+            run(&world.acme, "sync").exited(code, "it could have a delivery");
         }
         fs::rename(world.path("away"), world.path("vault")).expect("moves");
         if !is_at_mirror {
@@ -249,7 +249,7 @@ fn accepted_gap_ends_the_warnings_but_not_the_search() {
             .contains("Warning")
     );
     fs::rename(world.path("away"), world.path("vault")).expect("moves");
-    run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+    run(&world.acme, "sync").exited(4, "the table notes has shrunk");
     assert_eq!(notes(&world.acme, &before_loss), "anvil axe awl");
 }
 
@@ -260,7 +260,7 @@ fn mirror_that_is_added_later_is_asked_for_what_the_server_has_lost() {
     run(&world.acme, &format!("subscribe --not-from {vault}")).succeeded();
     let before_loss = world.gain_and_lose();
     world.lose_store();
-    run(&world.acme, "sync").exited(0, "the server no longer has: 2");
+    run(&world.acme, "sync").exited(4, "the server no longer has: 2");
     run(&world.acme, &format!("subscribe --from {vault}")).succeeded();
     assert_eq!(sync(&world.acme).len(), 2);
     world.assert_kept(&before_loss);
@@ -289,7 +289,7 @@ fn rules_wait_for_a_lost_delivery_that_a_half_copied_or_old_mirror_can_still_get
 
         fs::rename(world.path("record"), &record).expect("moves");
         world.write_head(&head);
-        run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+        run(&world.acme, "sync").exited(4, "the table notes has shrunk");
         assert_eq!(notes(&world.acme, &cids[1]), "anvil axe awl");
     }
 }
@@ -306,7 +306,8 @@ fn consent_to_a_gap_does_not_cover_a_loss_that_the_same_sync_reveals() {
     sync(&world.acme);
     fs::rename(world.path("away"), world.path("vault")).expect("moves");
     for is_kept in [true, false] {
-        let synced = run(&world.acme, "sync --accept-smaller").succeeded();
+        let synced =
+            run(&world.acme, "sync --accept-smaller").complete_unless(&["delivery-smaller"]);
         assert_eq!(synced.stderr.contains("repeat the command"), is_kept);
         assert_eq!(synced.stderr.contains("accepted the earlier"), !is_kept);
         world.deliver();

@@ -15,14 +15,14 @@ fn erasure_reaches_the_mirror_at_once_or_warns() {
     let [vault, away] = ["vault", "away"].map(|name| world.path(name));
     run(operator, "subject map sqlite:app.db").succeeded();
     world.deliver();
-    operator.ok(&["subject", "erase", ALICE, "--yes"]);
+    operator.incomplete(&["subject", "erase", ALICE, "--yes"]);
     let (new, _) = join(&world.acme, &vault);
     sync(&new);
     assert_lacks_alice(&new);
     assert!(new.ok(&["status"]).contains("never reached the server"));
 
     fs::rename(&vault, &away).expect("renames");
-    run(operator, "subject erase bob@example.org --yes").exited(0, "lacks the erasure");
+    run(operator, "subject erase bob@example.org --yes").exited(4, "lacks the erasure");
     fs::rename(&away, &vault).expect("renames");
     // A tenant without a key causes no warning.
     operator.ok(&[
@@ -137,11 +137,11 @@ fn mirror_of_a_tenant_without_a_key_gives_no_delivery_without_its_erasures() {
         state(&world.acme)["fingerprint"].as_str().expect("text"),
     ]);
     let erase = format!("subject erase {ALICE} --yes");
-    run(operator, &erase).exited(0, "repeat the command with `--tenant`");
+    run(operator, &erase).exited(4, "repeat the command with `--tenant`");
     run(&new, "sync").failed(1, "nothing that this key opens");
 
     world.service.subscribe(&world.acme, "acme");
-    run(operator, &format!("{erase} --tenant tenants.id=1")).succeeded();
+    run(operator, &format!("{erase} --tenant tenants.id=1")).incomplete();
     sync(&new);
     assert_lacks_alice(&new);
 }
@@ -160,7 +160,7 @@ fn round_brings_a_missed_erasure_to_a_holder_that_no_plan_uses() {
         run(operator, line).succeeded();
     }
     fs::rename(&vault, &away).expect("renames");
-    operator.ok(&["subject", "erase", ALICE, "--yes"]);
+    operator.incomplete(&["subject", "erase", ALICE, "--yes"]);
     run(operator, "run other").exited(0, "stays behind");
     fs::rename(&away, &vault).expect("renames");
     run(operator, "run other").succeeded();

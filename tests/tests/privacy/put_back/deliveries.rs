@@ -86,7 +86,7 @@ fn tables_that_a_snapshot_lacks_and_their_children_stay() {
         let snapshot = shop.export("--exclude-table tickets");
         shop.sql("UPDATE tickets SET title = 'new'; UPDATE tenants SET name = 'new'");
         shop.put_back(&snapshot, "")
-            .succeeded()
+            .incomplete()
             .assert_stderr_has("stay as they are: tickets");
         assert_eq!(
             shop.sql("SELECT title FROM tickets; SELECT name FROM tenants ORDER BY id"),
@@ -102,7 +102,7 @@ fn erased_person_does_not_come_back() {
         let snapshot = shop.export("");
         shop.run("subject map DB --not-personal totals --not-personal countries")
             .succeeded();
-        shop.run("subject erase cy@one.test --yes").succeeded();
+        shop.run("subject erase cy@one.test --yes").incomplete();
         let erased = shop.rows();
         assert!(!erased.contains("cy@one.test"));
         shop.sql("DELETE FROM notes WHERE id = 1");
@@ -120,7 +120,7 @@ fn table_that_nothing_links_to_a_tenant_stays_and_needs_no_option() {
         let wanted = shop.rows();
         shop.sql("DELETE FROM notes WHERE id = 1");
         let command = format!("import {snapshot} --into DB --tenant tenants.id=1 --put-back");
-        let import = shop.run(&command).succeeded();
+        let import = shop.run(&command).incomplete();
         import.assert_stderr_has("stay as they are: drafts, totals");
         assert_eq!(shop.rows(), wanted);
 
@@ -213,7 +213,7 @@ fn deleted_row_does_not_return_without_the_secrets_in_its_json() {
         let wanted = shop.sql(select);
         shop.sql("DELETE FROM members WHERE account_id > 1; DELETE FROM accounts WHERE id > 1; DELETE FROM votes");
         shop.put_back(&delivery, "--map map.toml --with-credentials")
-            .succeeded();
+            .incomplete();
         assert_eq!(shop.sql(select), wanted);
 
         shop.sql("DELETE FROM members; DELETE FROM accounts");
@@ -368,7 +368,7 @@ fn password_that_an_erasure_has_overwritten_is_no_real_secret() {
         let rule = format!("{table}\nerase = 'overwrite'\noverwrite = ['password']\n{replacement}");
         shop.sandbox
             .write(path, shop.sandbox.read(path).replace(table, &rule));
-        shop.run("subject erase both@one.test --yes").succeeded();
+        shop.run("subject erase both@one.test --yes").incomplete();
         shop.sql("DELETE FROM members WHERE tenant_id = 2");
         shop.put_back(&delivery, "").succeeded();
         assert_eq!(shop.sql("SELECT api_token FROM accounts"), "token");

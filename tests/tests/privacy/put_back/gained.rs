@@ -78,7 +78,7 @@ fn keys_that_the_database_calls_equal_name_the_same_row() {
         let wanted = shop.sql(&select);
         shop.sql(&change);
         let changed = shop.sql(&select);
-        let import = shop.put_back(&snapshot, "").succeeded();
+        let import = shop.put_back(&snapshot, "").incomplete();
         assert_eq!(shop.sql(&select), wanted);
         shop.undo(&import);
         assert_eq!(shop.sql(&select), changed);

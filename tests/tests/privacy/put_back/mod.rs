@@ -100,7 +100,9 @@ impl Shop {
     }
 
     fn export(&self, options: &str) -> String {
-        let exported = self.run(&format!("export DB {options}")).succeeded();
+        let exported = self
+            .run(&format!("export DB {options}"))
+            .complete_unless(&["unowned-rows"]);
         exported.stdout.trim_end().to_owned()
     }
 
@@ -268,7 +270,7 @@ fn new_optional_column_keeps_its_values_and_new_table_its_rows() {
             "ALTER TABLE notes ADD colour text DEFAULT 'white'; UPDATE notes SET colour = 'red', body = 'wrong';
              DELETE FROM notes WHERE id = 3; CREATE TABLE later (tenant_id integer REFERENCES tenants); INSERT INTO later VALUES (1)",
         );
-        let import = shop.put_back(&snapshot, "").succeeded();
+        let import = shop.put_back(&snapshot, "").incomplete();
         import.assert_stderr_has("get the defaults: notes.colour");
         import.assert_stderr_has("stay as they are: later");
         let rows = shop.sql(

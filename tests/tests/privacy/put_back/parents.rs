@@ -14,7 +14,7 @@ fn changed_and_deleted_parents_are_named_and_return_as_parts_of_the_tenant() {
         shop.sql(TABLES);
         let (snapshot, select) = (shop.export(""), "SELECT phone FROM places ORDER BY id");
         shop.sql("UPDATE places SET phone = 'new' WHERE id < 3");
-        let import = shop.put_back(&snapshot, "").succeeded();
+        let import = shop.put_back(&snapshot, "").incomplete();
         import.assert_stderr_has("stay as they are: 1 in places;");
         import.assert_stderr_has(HINT);
         assert_eq!(
@@ -49,7 +49,7 @@ fn returning_row_does_not_refer_to_a_stranger_who_got_the_key_of_its_parent() {
         "clients id=3 refers to places id=3, which now describes another person",
     );
     shop.sql("UPDATE places SET phone = '333' WHERE id = 3");
-    let import = shop.put_back(&snapshot, "").succeeded();
+    let import = shop.put_back(&snapshot, "").incomplete();
     import.assert_stderr_has("stay as they are: 1 in places;");
 }
 
@@ -83,6 +83,6 @@ fn second_unique_key_tells_if_a_parent_is_the_same() {
     shop.sql("DELETE FROM uploads; UPDATE blobs SET code = 'b2', size = 20");
     shop.assert_refuses(&snapshot, "", "uploads id=5 refers to blobs id=1");
     shop.sql("UPDATE blobs SET code = 'a1', kind = 'png', service = 's3', zone = 'us'");
-    let import = shop.put_back(&snapshot, "").succeeded();
+    let import = shop.put_back(&snapshot, "").incomplete();
     import.assert_stderr_has("stay as they are: 1 in blobs;");
 }

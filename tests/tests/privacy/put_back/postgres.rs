@@ -18,7 +18,7 @@ fn cycles_partitions_identities_and_keys_in_json_return_and_no_sequence_goes_dow
     let deleted = rows();
     let import =
         format!("import {snapshot} --into DB --tenant tenant_id=2 --map map.toml --put-back");
-    let import = service.run(&import).succeeded();
+    let import = service.run(&import).incomplete();
     import
         .assert_stderr_has("large objects that these columns name stay as they are: invoices.scan");
     assert_eq!(rows(), wanted);
@@ -118,7 +118,7 @@ fn cascade_of_swapped_rows_does_not_lose_the_values_of_a_newer_column() {
          UPDATE users SET email = 'cy@one.test' WHERE id = 1",
     );
     shop.assert_refuses(&snapshot, "", "newer than the snapshot:\n  notes id=");
-    shop.put_back(&snapshot, "--without-triggers").succeeded();
+    shop.put_back(&snapshot, "--without-triggers").incomplete();
     let rows = "SELECT email, colour FROM users u JOIN notes ON user_id = u.id WHERE u.tenant_id = 1 ORDER BY u.id";
     assert_eq!(shop.sql(rows), "ann@one.test|red\ncy@one.test|red");
 }

@@ -88,7 +88,7 @@ fn row_of_two_tenants_stays_as_it_is() {
             INSERT INTO mails VALUES (1, 1, 2, 'old'), (3, 1, 3, 'old')");
         let snapshot = shop.export("");
         shop.sql("UPDATE mails SET body = 'new'");
-        let import = shop.put_back(&snapshot, "").succeeded();
+        let import = shop.put_back(&snapshot, "").incomplete();
         import.assert_stderr_has("stay as they are: 1 in mails");
         assert_eq!(shop.sql("SELECT body FROM mails ORDER BY id"), "new\nold");
         shop.undo(&import);

@@ -60,7 +60,7 @@ fn successor_is_recognised_by_a_column_that_the_snapshot_lacks() {
     shop.assert_refuses(&whole, "", "belongs to another row");
     // A migration gives all rows one time.
     shop.sql(later);
-    shop.put_back(&whole, "").succeeded();
+    shop.put_back(&whole, "").incomplete();
 }
 
 #[test]

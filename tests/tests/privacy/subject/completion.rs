@@ -29,7 +29,7 @@ fn second_erasure_uses_the_recorded_keys_also_in_restores() {
         let (before, erase) = (shop.ok("export DB"), format!("subject erase {who} --yes"));
         assert!(
             shop.run(&erase)
-                .succeeded()
+                .incomplete()
                 .stderr
                 .contains("request 1 stays open")
         );
@@ -59,7 +59,7 @@ fn second_erasure_takes_no_row_of_a_new_person_with_the_same_key() {
         shop.ok(&erase);
         shop.sql("INSERT INTO users VALUES (1, 'new@shop.test'); INSERT INTO orders VALUES (7, 1); INSERT INTO audit VALUES (1, 'new')");
         shop.write_map(&format!("{USERS}{LINKS}"));
-        let warned = shop.run(&erase).succeeded().stderr;
+        let warned = shop.run(&erase).incomplete().stderr;
         assert!(
             warned.contains("rows of audit refer to a key that this person had"),
             "{warned}"
@@ -111,7 +111,7 @@ fn write_only_node_needs_an_identity_to_continue() {
     shop.write_map(&format!("{USERS}{LINKS}"));
     let warned = shop
         .run("subject erase ivy@shop.test --yes")
-        .succeeded()
+        .incomplete()
         .stderr;
     assert!(
         warned.contains("request 1 stays open, because no identity decrypts"),
@@ -196,7 +196,7 @@ fn rows_that_only_the_person_uses_go_with_her_or_keep_the_request_open() {
         for _ in 0..if is_erased_at_once { 0 } else { 2 } {
             let warned = shop
                 .run("subject erase rae@home.test --yes")
-                .succeeded()
+                .incomplete()
                 .stderr;
             assert!(
                 warned.contains("add `erase = \"delete\"` to [personal.addresses]"),
@@ -234,7 +234,7 @@ fn person_who_is_linked_one_to_one_keeps_the_request_open() {
     fs::write(&shop.map, map).expect("writes");
     let warned = shop
         .run("subject erase rae@home.test --yes")
-        .succeeded()
+        .incomplete()
         .stderr;
     assert!(
         warned.contains("a row of profiles stays that is linked one to one"),
@@ -267,7 +267,7 @@ fn polymorphic_references_lead_to_the_rows_of_their_own_type() {
         let shop = Shop::with_map(engine, sql, &map);
         let warned = shop
             .run("subject erase ivy@shop.test --dry-run")
-            .succeeded()
+            .incomplete()
             .stderr;
         assert!(warned.contains("would stay open, because the map lacks the reference from notes.record_id to orders"), "{warned}");
         shop.write_map(&(map.clone() + &reference("orders", "Order")));
@@ -297,7 +297,7 @@ fn materialised_views_are_refreshed_in_their_order_or_named() {
          CREATE MATERIALIZED VIEW unrelated AS SELECT 1;
          CREATE MATERIALIZED VIEW fragile AS SELECT string_agg(line, ','), 1 / (count(*) - 1) AS share FROM audit",
     );
-    let erased = shop.run("subject erase ivy@shop.test --yes").succeeded();
+    let erased = shop.run("subject erase ivy@shop.test --yes").incomplete();
     erased
         .assert_stderr_has("stays open, because the materialised view fragile cannot be refreshed");
     assert_eq!(erased.stdout.matches("refresh ").count(), 3, "{erased:#?}");
@@ -346,7 +346,7 @@ fn references_from_unclassified_tables_stay_for_the_second_erasure() {
         // An overwritten row has only its key left, which is too little for a restore.
         let warned = shop
             .run(&format!("dump {between} audit"))
-            .succeeded()
+            .incomplete()
             .stderr;
         assert!(warned.contains("too little else agrees: 2"), "{warned}");
         let restored = shop.new_target("restored");
@@ -365,7 +365,7 @@ fn hint_names_the_options_that_classify_a_table() {
     let shop = Shop::with_map(Engine::Sqlite, AUDIT, USERS);
     let warned = shop
         .run("subject erase ivy@shop.test --yes")
-        .succeeded()
+        .incomplete()
         .stderr;
     for option in ["--not-personal", "--identifier", "--reference"] {
         assert!(warned.contains(option), "{warned}");

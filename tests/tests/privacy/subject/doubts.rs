@@ -36,7 +36,8 @@ fn assert_dump(
     (text, is_there): (&str, bool),
     warning: Option<&str>,
 ) {
-    let dump = run(sandbox, &format!("dump {arguments}")).complete_unless(&["are left out"]);
+    let dump = run(sandbox, &format!("dump {arguments}"))
+        .complete_unless(&["are left out", "are restored, although"]);
     assert_eq!(dump.stdout.contains(text), is_there, "{dump:#?}");
     assert_eq!(
         dump.stderr.contains(warning.unwrap_or("Warning")),
@@ -250,7 +251,7 @@ fn restore_satisfies_checks_and_keeps_rows_with_malformed_dates() {
         shop.ok("subject erase users.id=9 --yes");
         let warned = shop
             .run(&format!("import {old} --into {target}"))
-            .succeeded()
+            .incomplete()
             .stderr;
         assert!(
             warned.contains("rows of bills that are kept")
@@ -309,7 +310,7 @@ fn lost_list_is_noticed_until_it_is_back_or_the_loss_is_accepted() {
         fs::rename(&list, shop.sandbox.path("list")).expect("moves");
         assert!(
             shop.run(&dump)
-                .succeeded()
+                .incomplete()
                 .stderr
                 .contains("lacks those of these requests")
         );

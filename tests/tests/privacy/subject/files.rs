@@ -116,7 +116,7 @@ fn links_are_not_followed_and_keep_the_request_open() {
     assert!(!files(&shop, "out").concat().contains("outside"));
     let warned = shop
         .run(&format!("subject erase ivy@shop.test {PATTERNS} --yes"))
-        .succeeded()
+        .incomplete()
         .stderr;
     assert!(
         warned.contains("door/outside.txt cannot be deleted"),

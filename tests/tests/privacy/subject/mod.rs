@@ -186,7 +186,11 @@ impl Shop {
     }
 
     fn ok(&self, command: &str) -> String {
-        self.run(command).succeeded().stdout.trim_end().to_owned()
+        self.run(command)
+            .complete_unless(&["request-stays-open"])
+            .stdout
+            .trim_end()
+            .to_owned()
     }
 }
 
@@ -210,7 +214,7 @@ fn map_gets_new_tables_and_keeps_manual_edits() {
     );
     let warned = shop
         .run("subject erase users.id=9 --dry-run")
-        .succeeded()
+        .incomplete()
         .stderr;
     assert!(
         warned.contains("does not classify them: calls, guests, jobs, reviews"),
@@ -298,7 +302,7 @@ fn requests_have_due_dates_and_answers_close_them() {
     shop.sql("CREATE TABLE jobs (state text)");
     let incomplete = shop
         .run("subject erase canary@example.org --yes")
-        .succeeded();
+        .incomplete();
     incomplete.assert_stderr_has("request 1 stays open");
     assert!(shop.ok("subject requests").contains("OVERDUE"));
     shop.ok("subject map DB --not-personal jobs");

@@ -64,7 +64,7 @@ fn last_tenant_erases_the_account_with_a_map_of_owners() {
     let old = shop.ok("export DB");
     let first = shop
         .run("subject erase ann@corp.test --tenant company_id=2 --yes --allow-ownerless")
-        .succeeded();
+        .incomplete();
     first.assert_stderr_has("this tenant keeps rows of the person in users");
     assert!(
         shop.sql(CONTENT)
@@ -109,7 +109,7 @@ fn data_of_the_person_in_kept_records_is_named() {
     shop.sql("UPDATE products SET label = 'Ask Ann@corp.test.'; UPDATE sites SET label = 'by Ann Archer'");
     let erased = shop
         .run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless")
-        .succeeded();
+        .incomplete();
     erased.assert_stderr_has("the person's address in products.label");
     erased.assert_stderr_has("data of the person in sites.label");
     assert_eq!(shop.open_requests(), [1]);
@@ -122,7 +122,7 @@ fn membership_goes_whatever_its_name_and_a_checked_choice_stops_nothing() {
     let shop = Shop::with(Engine::Sqlite, &format!("{COMPANIES}; {more}"));
     let erased = shop
         .run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless")
-        .succeeded();
+        .incomplete();
     erased.assert_stderr_has("users.week_start keeps its value");
     erased.assert_stderr_has("is the last administrator of companies.id=2");
     assert_eq!(
@@ -196,7 +196,7 @@ fn upload_out_of_reach_keeps_the_request_open() {
     let shop = with_plan(PROJECTS);
     shop.ok("subject map DB --not-personal projects");
     fs::remove_dir_all(shop.sandbox.path("media")).expect("removes");
-    let output = shop.run("subject erase ann@corp.test --yes").succeeded();
+    let output = shop.run("subject erase ann@corp.test --yes").incomplete();
     output.assert_stderr_has("the files that users.photo names");
     assert_eq!(shop.open_requests(), [1]);
 }
@@ -334,7 +334,7 @@ fn address_in_a_row_of_a_tenant_keeps_the_request_open() {
 
     let output = shop.run("subject erase ann@corp.test --all-tenants --yes --allow-ownerless");
     output
-        .succeeded()
+        .incomplete()
         .assert_stderr_has("address in hooks.payload");
     assert_eq!(shop.open_requests(), [1]);
 }

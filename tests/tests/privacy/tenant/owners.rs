@@ -114,7 +114,7 @@ fn put_back_returns_parts_and_leaves_withheld_columns() {
             "SELECT * FROM orgs, users, trades, entries ORDER BY 1, 4, 9, 11",
         );
         sandbox.sqlite("a.db", "DELETE FROM entries WHERE org_id = 1; DELETE FROM trades WHERE id = 2; DELETE FROM members WHERE org_id = 1; UPDATE users SET motto = 'x' WHERE id = 1");
-        import(&sandbox, &snapshot, &format!("--put-back{option}")).succeeded();
+        import(&sandbox, &snapshot, &format!("--put-back{option}")).incomplete();
         assert_eq!(
             sandbox.sqlite(
                 "a.db",
@@ -162,7 +162,7 @@ fn link_to_another_tenant_is_treated_as_its_line_says() {
         ("omit", "1|a"),
     ] {
         let made = with(foreign);
-        import(&sandbox, &made, "--put-back").succeeded();
+        import(&sandbox, &made, "--put-back").complete_unless(&["put-back-incomplete"]);
         let all = "SELECT * FROM orgs; SELECT * FROM deals";
         assert_eq!(sandbox.sqlite("a.db", all).trim(), "1|a\n2|b\n7|1|2");
         assert_eq!(query(&sandbox, made, all), rows);
@@ -323,7 +323,7 @@ fn put_back_of_a_delivery_ends_a_new_membership_and_keeps_the_person() {
     answer(&sandbox, "users");
     let made = export(&sandbox, MAPPED);
     sandbox.sqlite("a.db", "INSERT INTO users VALUES (4, 'dan', 'd', '1990-01-01', 't'); INSERT INTO members VALUES (1, 4)");
-    import(&sandbox, &made, "--put-back --delete-older-rows").succeeded();
+    import(&sandbox, &made, "--put-back --delete-older-rows").incomplete();
     assert_eq!(
         sandbox
             .sqlite("a.db", "SELECT max(id), max(user_id) FROM users, members")
