@@ -44,7 +44,7 @@ test('the CSV and JSON of all kinds of values are those of the program', async (
   }
   assert.deepEqual((await tableOf(snapshot, 'public.bare').page()).rows, [[]]);
   assert.deepEqual((await snapshot.verify()).damage, []);
-  await assertLikeProgram(scratch, { car: 'kinds.car', snapshot, tables: ['kinds'] });
+  await assertLikeProgram(scratch, { car: 'kinds.car', snapshot, tables: ['kinds'], computed: 'twice' });
 });
 
 test('random values are those of the program', async () => {

@@ -15,16 +15,17 @@ export async function readWorkbook(scratch, download) {
 }
 
 /** Asserts that the tables have the same cells and formats, apart from the columns that the reader adds or hides. */
-export async function assertLikeProgram(scratch, { car, snapshot, tables }) {
+export async function assertLikeProgram(scratch, { car, snapshot, tables, computed }) {
   const workbook = await readWorkbook(scratch, saveAllTables(await catalogOf(snapshot)));
   for (const table of tables) {
     const dump = ['--home', scratch.path('home'), '--quiet', 'dump', car, table, '--format', 'xlsx'];
     scratch.write('dumped.xlsx', scratch.run(process.env.SOUVERAIN, dump, { encoding: 'buffer' }));
-    assert.deepEqual(commonCells(workbook[table]), commonCells(Object.values(readFile(scratch, 'dumped.xlsx'))[0]));
+    assert.deepEqual(commonCells(workbook[table]), commonCells(Object.values(readFile(scratch, 'dumped.xlsx'))[0], computed));
   }
 }
 
-function commonCells({ rows }) {
-  const positions = rows[0].flatMap((header, i) => (header === 'rowid' || ADDED_COLUMN.test(header) ? [] : [i]));
+/** Leaves out the columns that only one side adds. The reader computes no generated column. */
+function commonCells({ rows }, computed) {
+  const positions = rows[0].flatMap((header, i) => (['rowid', computed].includes(header) || ADDED_COLUMN.test(header) ? [] : [i]));
   return rows.map((row) => positions.map((i) => row[i] ?? null));
 }

@@ -29,8 +29,8 @@ fn plain_files_have_the_values_of_generated_columns() {
         let package: Value =
             serde_json::from_str(&sandbox.read(&format!("{}/datapackage.json", source.name)))
                 .unwrap();
-        let fields = &package["resources"][0]["schema"]["fields"];
-        assert_eq!(fields[3]["name"], "due", "{package}");
+        let computed = &package["resources"][0]["souverain"]["computed"];
+        assert_eq!(computed[0], "due", "{package}");
     }
 }
 

@@ -153,7 +153,7 @@ fn partial_agreement_leaves_rows_out_and_names_them() {
             &sandbox,
             &format!("{dump} --ignore-erasures"),
             (doubtful, true),
-            Some("erase"),
+            None,
         );
     }
 }

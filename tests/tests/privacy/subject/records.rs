@@ -85,6 +85,7 @@ fn last_tenant_erases_the_account_with_a_map_of_owners() {
 #[test]
 fn last_owner_needs_consent_also_in_a_dry_run() {
     let shop = Shop::with(Engine::Sqlite, COMPANIES);
+    shop.ok("subject map DB --not-personal companies");
     let erase = |who: &str, option: &str| {
         shop.run(&format!(
             "subject erase {who}@corp.test --all-tenants {option}"
