@@ -2,7 +2,7 @@
 
 use std::{thread, time::Duration};
 
-use souverain_tests::program::Sandbox;
+use souverain_tests::{federation::wait_until, postgres::PostgresServer, program::Sandbox};
 
 use super::{SERVER, exported, import_latest};
 use crate::engines::Engine;
@@ -69,4 +69,20 @@ fn the_server_limits_a_silent_reader_and_a_healthy_one_is_never_silent() {
             .expect("the session is intact");
         assert_eq!(results, [true], "{limit}");
     }
+}
+
+#[test]
+fn pg_dump_does_not_lift_the_limit_of_a_silent_reader() {
+    let server = PostgresServer::start_with(
+        "-c log_statement=all -c logging_collector=on -c log_filename=all",
+    );
+    let url = server.create_database("limit");
+    server.psql(&url, "CREATE TABLE t (n int)");
+    Sandbox::new().ok(&["export", &url]);
+    let log = wait_until("the log lacks the end of pg_dump", || {
+        let log = std::fs::read_to_string(server.data_directory().join("log/all")).ok();
+        log.filter(|log| log.contains("ROLLBACK TO dump"))
+    });
+    assert!(log.contains("SET lock_timeout = 0"), "{log}");
+    assert!(!log.contains("SET idle_in_transaction"), "{log}");
 }

@@ -17,6 +17,11 @@ use crate::postgres::{
 const MESSAGE_SIZE_MAX: usize = 64 << 20;
 /// Number of bytes of an answer to collect before writing.
 const BUFFER_SIZE: usize = 64 << 10;
+/// Settings of `pg_dump` that must not apply. Without the limit, a frozen process would keep its locks for ever.
+const IGNORED: [&[u8]; 2] = [
+    b"SET TRANSACTION ",
+    b"SET idle_in_transaction_session_timeout",
+];
 const PREPARED: &str = "SELECT name FROM pg_catalog.pg_prepared_statements WHERE from_sql";
 
 /// Serves one connection, unless the program ends without one. Afterwards, the transaction is as it was before. The inner
@@ -38,7 +43,7 @@ pub(super) fn serve(
     let mut is_open = greet(&mut program, client).is_ok();
     while is_open && let Ok(Some(query)) = read_text(&mut program, b'Q', MESSAGE_SIZE_MAX) {
         let mut answer = Vec::new();
-        if query == b"BEGIN" || query.starts_with(b"SET TRANSACTION ") {
+        if query == b"BEGIN" || IGNORED.iter().any(|start| query.starts_with(start)) {
             frame(b'C', &[b"SET\0"], &mut answer);
             frame(b'Z', &[b"T"], &mut answer);
         } else {
