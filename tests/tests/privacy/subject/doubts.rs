@@ -37,7 +37,7 @@ fn assert_dump(
     warning: Option<&str>,
 ) {
     let dump = run(sandbox, &format!("dump {arguments}"))
-        .complete_unless(&["are left out", "are restored, although"]);
+        .complete_unless(&["are left out with all", "are restored, although"]);
     assert_eq!(dump.stdout.contains(text), is_there, "{dump:#?}");
     assert_eq!(
         dump.stderr.contains(warning.unwrap_or("Warning")),
