@@ -11,8 +11,9 @@ fn convert(sandbox: &Sandbox, engine: Engine, losses: &[&str]) -> Database {
     let import = ["import", "latest", &into, "--allow-loss=rules"];
     let dry_run = sandbox.run(&[&import[..], &["--dry-run", "--json"]].concat());
     let report = dry_run.exited((!losses.is_empty()).into(), "").objects();
-    let (mut found, mut args) = (Vec::new(), import.map(String::from).to_vec());
-    args[0] = "migrate".into();
+    let migrate = ["migrate", "latest", &into, "--allow-loss=rules"];
+    let mut args = migrate.map(String::from).to_vec();
+    let mut found = Vec::new();
     for loss in of_type(&report, "would_lose") {
         let [column, kind] = ["column", "kind"].map(|name| loss[name].as_str().expect("text"));
         found.push(format!("{column} {kind}"));

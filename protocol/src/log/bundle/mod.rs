@@ -28,7 +28,7 @@ use crate::{
 
 /// Format version of bundles.
 pub const BUNDLE_VERSION: u64 = 1;
-/// That of a bundle with a signed time. Even versions are those of the bundle of all tenants.
+/// Format version of bundles with a signed time. The bundle of all tenants uses the even versions.
 const TIMED_VERSION: u64 = 3;
 /// Maximum number of entries in the range of a bundle.
 pub const BUNDLE_ENTRIES_MAX: u64 = 1 << 16;
