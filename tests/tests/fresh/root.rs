@@ -546,10 +546,13 @@ fn all_current(roster: &Roster) -> Vec<Current> {
 }
 
 fn audit(server: &Sandbox) -> Vec<Value> {
-    of_type(
-        &server.objects(&["log", "deliveries", "--all-tenants", "--json"]),
-        "deliveries",
-    )
+    let objects = server.objects(&["log", "deliveries", "--all-tenants", "--json"]);
+    let mut reports = of_type(&objects, "deliveries");
+    // An audit in the home ends at the present second.
+    for report in &mut reports {
+        report["until"].take();
+    }
+    reports
 }
 
 /// Returns the tenants, worst first, with the numbers of their proven lapses.
