@@ -2,6 +2,7 @@
 //!
 //! Memory holds a few bits for each row. Keys and edges are in temporary files.
 
+mod assignments;
 pub mod columns;
 mod crossings;
 pub mod edges;

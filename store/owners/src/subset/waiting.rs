@@ -30,6 +30,8 @@ pub(crate) enum TableDoubt {
     New,
     /// Each tenant gets all rows, but this column can now name their owner.
     Divided(String),
+    /// Each tenant gets all rows, but this column of another table can now give them to single owners.
+    Assigned(String),
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -42,15 +44,17 @@ pub(crate) struct Waiting {
 
 /// Comparison of a schema with its map.
 pub(crate) struct Review<'a> {
-    schema: &'a Schema,
-    model: &'a Model<'a>,
-    declared: &'a Map,
-    map: &'a ResolvedMap,
-    scope: &'a Scope,
-    lines: Vec<Option<(&'a str, &'a OwnerLine)>>,
+    pub(super) schema: &'a Schema,
+    pub(super) model: &'a Model<'a>,
+    pub(super) declared: &'a Map,
+    pub(super) map: &'a ResolvedMap,
+    pub(super) scope: &'a Scope,
+    pub(super) lines: Vec<Option<(&'a str, &'a OwnerLine)>>,
     by_child: Vec<Vec<usize>>,
     /// Columns that the map names, and so decides on.
     named: BTreeSet<ColumnId>,
+    /// Columns that the map calls no reference.
+    plain: BTreeSet<ColumnId>,
     /// Entries of `withhold` and `secret` that name no column.
     gone: Vec<&'a str>,
 }
@@ -96,6 +100,7 @@ impl<'a> Review<'a> {
             lines,
             by_child: map.by_child(),
             named,
+            plain: declared.plain_columns(schema),
             gone,
         }
     }
@@ -276,7 +281,10 @@ impl<'a> Review<'a> {
 
         let is_shared = self.is_shared(table.index);
         match self.known(table) {
-            Some(known) if is_shared => self.new_way(table, known).map(TableDoubt::Divided),
+            Some(known) if is_shared => {
+                let divided = self.new_way(table, known).map(TableDoubt::Divided);
+                divided.or_else(|| self.new_assignment(table).map(TableDoubt::Assigned))
+            }
             None if self.declared.seen.is_some() && !self.is_named(table) => {
                 let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
                 (!is_clear).then_some(TableDoubt::New)
@@ -287,13 +295,6 @@ impl<'a> Review<'a> {
 
     /// Returns a column of a shared table that can lead to an owner, and did not when it had the `known` entries.
     fn new_way(&self, table: &Table, known: &[String]) -> Option<String> {
-        let first = self.model.first(table).index;
-        let plain = self.declared.plain_columns(self.schema);
-        let names_tenant = |column: usize| {
-            let mut lines = self.lines.iter().flatten();
-            table.primary != [column]
-                && lines.any(|(_, line)| line.column.as_ref() == Some(&table.columns[column].name))
-        };
         let is_way = |&column: &usize| {
             let mut ways = self.references(table, column);
             let own = &table.columns[column].name;
@@ -302,18 +303,35 @@ impl<'a> Review<'a> {
                     && ways.any(|way| way.is_constraint && !self.is_shared(way.parents[0].table));
             }
 
-            let guesses = self.model.guesses.iter();
-            let guessed = guesses.filter(|one| one.child == (first, column));
-            let declared = ways.map(|way| way.parents[0].table);
-            let parents: Vec<usize> = declared.chain(guessed.map(|one| one.parent)).collect();
-            let is_unexplained = parents.is_empty() && !plain.contains(&(table.index, column));
+            let parents = self.parents(table, column);
             parents.iter().any(|&parent| !self.is_shared(parent))
-                || (is_unexplained && self.model.may_name_owner(table, column))
-                || self.model.pairs.contains_key(&(first, column))
-                || names_tenant(column)
+                || self.names_owner(table, column, &parents)
         };
         let column = (0..table.columns.len()).find(is_way)?;
         Some(table.columns[column].name.clone())
+    }
+
+    /// Returns the tables that a column refers to, by a declaration or by its name.
+    pub(super) fn parents(&self, table: &Table, column: usize) -> Vec<usize> {
+        let child = (self.model.first(table).index, column);
+        let guessed = self.model.guesses.iter().filter(|one| one.child == child);
+        let declared = self.references(table, column);
+        declared
+            .map(|way| way.parents[0].table)
+            .chain(guessed.map(|one| one.parent))
+            .collect()
+    }
+
+    /// Returns true if a column can name an owner in another way than through its `parents`.
+    pub(super) fn names_owner(&self, table: &Table, column: usize, parents: &[usize]) -> bool {
+        let is_unexplained = parents.is_empty() && !self.plain.contains(&(table.index, column));
+        let mut lines = self.lines.iter().flatten();
+        let names_tenant = table.primary != [column]
+            && lines.any(|(_, line)| line.column.as_ref() == Some(&table.columns[column].name));
+
+        (is_unexplained && self.model.may_name_owner(table, column))
+            || (self.model.pairs).contains_key(&(self.model.first(table).index, column))
+            || names_tenant
     }
 
     /// Returns the waiting columns without which a copy would not load, or its rows would have no owner.
@@ -352,11 +370,11 @@ impl<'a> Review<'a> {
             .filter(move |one| one.child.columns.contains(&column))
     }
 
-    fn is_link(&self, table: &Table, column: usize) -> bool {
+    pub(super) fn is_link(&self, table: &Table, column: usize) -> bool {
         table.primary.contains(&column) || self.references(table, column).next().is_some()
     }
 
-    fn is_shared(&self, table: usize) -> bool {
+    pub(super) fn is_shared(&self, table: usize) -> bool {
         match self.map.roles[table] {
             Role::Ordinary => self.lines[table].is_some_and(|one| one.1.owner == Owner::Everybody),
             role => role == Role::Shared,
@@ -403,7 +421,7 @@ impl TableDoubt {
         let what = match self {
             Self::NoLine => format!("the map gives the table {name} no owner"),
             Self::New => format!("the table {name} is new, and the map does not name it"),
-            Self::Divided(column) => {
+            Self::Divided(column) | Self::Assigned(column) => {
                 format!("the table {name} is for everybody, but {column} can now name an owner")
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),

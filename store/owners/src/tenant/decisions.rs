@@ -107,13 +107,20 @@ pub fn newly_seen(
         let name = review.name(table);
         // The list of a round lacks the tables that inherit, whose names can be those of tenants.
         let earlier = earlier.filter(|_| is_first && !schema.inherits.contains_key(table.name()));
-        let is_known = is_first && earlier.is_none_or(|tables| tables.contains_key(&name));
+        let is_known = is_first
+            && (earlier.is_none_or(|tables| tables.contains_key(&name))
+                || !review.may_leave(table));
         if review.known(table).is_some() || !(is_known || review.is_named(table)) {
             continue;
         }
 
         let delivered = earlier.and_then(|tables| tables.get(&name));
         let is_seen = |column: usize| {
+            // The line of a new table does not decide on the shared table that it divides.
+            if !is_first && review.assigns_shared_rows(table, column) {
+                return false;
+            }
+
             let was_delivered = delivered.map(|all| all.contains(&table.columns[column].name));
             match review.column_doubt(table, column) {
                 // Earlier drafts gave a tenant its own secrets, such as that of a webhook, and said so only in a comment.
@@ -181,9 +188,9 @@ pub(super) fn propose(
             continue;
         }
 
-        let is_doubtful = match waiting.tables.get(&table.index) {
-            Some(TableDoubt::NoLine) => true,
-            Some(TableDoubt::Divided(_)) => true,
+        let doubt = waiting.tables.get(&table.index);
+        let is_doubtful = match doubt {
+            Some(TableDoubt::NoLine | TableDoubt::Divided(_)) => true,
             Some(TableDoubt::New) => review.is_delicate(table),
             _ => false,
         };
@@ -196,7 +203,8 @@ pub(super) fn propose(
             continue;
         }
 
-        let mut stays_behind = is_doubtful;
+        // A draft would give such a table to everybody again, if its name is that of a list.
+        let mut stays_behind = is_doubtful || matches!(doubt, Some(TableDoubt::Assigned(_)));
         for (column, own) in table.columns.iter().enumerate() {
             if matches!(
                 review.column_doubt(table, column),

@@ -183,6 +183,72 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
 }
 
 #[test]
+fn shared_table_waits_if_another_table_gives_its_rows_to_tenants() {
+    let link = |name: &str, columns: &str| {
+        format!("CREATE TABLE {name} ({columns}); INSERT INTO colours VALUES (2, 'THEIRS')")
+    };
+    let keys = "tenant_id INT REFERENCES tenants, colour_id INT REFERENCES colours";
+    for migration in [
+        link("palettes", keys),
+        link("palettes", "tenant_id INT, colour_id INT"),
+        link("palettes", "order_id INT, colour_id INT, added DATETIME"),
+        link("colour_rights", &format!("{keys}, role TEXT")),
+        link(
+            "rights",
+            &format!("{keys}, role TEXT, UNIQUE (tenant_id, colour_id)"),
+        ),
+        "ALTER TABLE tenants ADD colour_id INT; CREATE UNIQUE INDEX own ON tenants (colour_id);
+            INSERT INTO colours VALUES (2, 'THEIRS')"
+            .to_owned(),
+    ] {
+        for setting in ["", "new = 'deliver'\n"] {
+            let shop = Sample::new(SHOP.into(), format!("{setting}{MAP}"));
+            let mut sample = shop.migrated(&migration);
+            let (rows, waiting) = sample.delivery();
+            assert!(waiting.contains("colours"), "{migration}: {waiting}");
+            assert!(rows.contains("anvil") && !rows.contains("THEIRS"), "{rows}");
+
+            sample.accept();
+            let (rows, waiting) = sample.delivery();
+            assert!(
+                waiting.is_empty() && !rows.contains("THEIRS"),
+                "{}",
+                sample.map
+            );
+        }
+    }
+}
+
+#[test]
+fn shared_table_stays_shared_if_rows_only_use_it_or_its_link_is_decided() {
+    let shop = Sample::new(SHOP.into(), MAP.into());
+    for migration in [
+        "ALTER TABLE orders ADD colour_id INT REFERENCES colours",
+        "CREATE TABLE parcels (tenant_id INT REFERENCES tenants, colour_id INT REFERENCES colours, body TEXT)",
+        "CREATE TABLE moods (id INTEGER PRIMARY KEY, name TEXT);
+            CREATE TABLE colour_moods (colour_id INT REFERENCES colours, mood_id INT REFERENCES moods)",
+    ] {
+        let (rows, waiting) = shop.migrated(migration).delivery();
+        assert!(rows.contains("red") && !waiting.contains("colours"), "{migration}: {waiting}");
+    }
+
+    let mut sample = shop.migrated("CREATE TABLE palettes (tenant_id INT, colour_id INT)");
+    let with_line = "palettes = { column = 'tenant_id' }\ncolours = ";
+    sample.map = sample.map.replacen("colours = ", with_line, 1);
+    let seen = newly_seen(
+        &mut *sample.open(),
+        &sample.of_plan(),
+        None,
+        &Progress::default(),
+    );
+    assert_eq!(seen.unwrap().tables["palettes"], ["tenant_id: INT"]);
+    assert!(!sample.delivery().0.contains("red"));
+
+    sample.map += "\n[links]\n'palettes.colour_id' = 'colours.id'";
+    assert!(sample.delivery().0.contains("red"));
+}
+
+#[test]
 fn hidden_column_does_not_leave_under_the_name_of_a_dropped_one() {
     let sql = format!("{SHOP} ALTER TABLE orders ADD rank INT; ALTER TABLE orders ADD city TEXT");
     let shop = Sample::new(sql, MAP.into());
