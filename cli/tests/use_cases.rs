@@ -5,7 +5,7 @@ use std::{fs, time::Duration};
 use operations::{
     Session, Silent, export,
     forget::{self, Loss},
-    home, init, recipients, restore,
+    home, init, plan, recipients, restore,
     session::SessionOptions,
 };
 
@@ -159,4 +159,29 @@ fn export_repeats_no_key_that_is_given_as_a_source() {
         "{error}"
     );
     assert!(!sandbox.ok(&["log", "show", "--details"]).contains("AGE-"));
+}
+
+#[test]
+fn whole_database_enters_a_hosted_home_only_with_consent() {
+    let server = Sandbox::new();
+    server.sqlite(
+        "app.db",
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2)",
+    );
+    let add = "tenant add acme --id 1 --to home/recipients.txt --tenants tenants";
+    server.ok(&Vec::from_iter(add.split(' ')));
+    let session = Session::open(server.path("tenants/acme"), Silent).expect("opens");
+    let source = format!("sqlite:{}", server.path("app.db").display());
+
+    let mut options = export::Options::new([source.as_str()]);
+    let refused = export::run(&session, &options, &mut |_| Ok(())).expect_err("is refused");
+    assert!(refused.message().contains("whole database"), "{refused}");
+    options.tenant.rows.whole_database = true;
+    export::run(&session, &options, &mut |_| Ok(())).expect("exports");
+
+    let mut settings = vec![plan::Setting::new(None, "sources", vec![source])];
+    let add = |settings: &[plan::Setting]| plan::prepare_add(&session, "all", settings)?.apply();
+    assert!(add(&settings).is_err_and(|error| error.is_usage()));
+    settings.push(plan::Setting::flag(None, "whole-database"));
+    add(&settings).expect("adds the plan");
 }

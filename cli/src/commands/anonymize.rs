@@ -29,7 +29,7 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
         let ui = &context.ui;
         let print = &mut |event: Event<'_>| match event {
             Event::Dialect(found) => print_dialect(context, found),
@@ -44,6 +44,7 @@ impl Args {
                 let sources = std::slice::from_ref(&self.options.input);
                 hosted::admit_export(context, sources, &self.options.rows)?;
             }
+            self.options.rows.whole_database = true;
             return anonymize::run(context, &self.options, print).map(drop);
         }
         let rules = anonymize::draft(context, &self.options, print)?;

@@ -68,7 +68,9 @@ struct JsonDialect<'a> {
 }
 
 impl Args {
-    pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+    pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
+        // `admit_export` knows which databases are shared, and replaces the stricter guard of the library.
+        self.options.tenant.rows.whole_database = true;
         let options = &self.options;
         if self.file.output.is_some() {
             return self.write_file(context);

@@ -117,6 +117,9 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     let Some(path) = &options.rules else {
         return Err(Error::usage("cannot mask a database without rules"));
     };
+    options
+        .rows
+        .admit(session, std::slice::from_ref(&options.input))?;
     let rules = Rules::read(path)?;
     let files = (options.reports.iter().map(|path| ReportFile::create(path)))
         .collect::<Result<Vec<_>, _>>()?;

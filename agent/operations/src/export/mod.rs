@@ -34,6 +34,7 @@ mod tenant;
 mod tenant_files;
 mod uploads;
 mod versions;
+pub(crate) mod whole_database;
 
 use std::{sync::atomic::Ordering, time::Instant};
 
@@ -123,6 +124,9 @@ pub fn run(
             Error::usage("cannot make a single snapshot with `each-tenant`")
                 .with_hint("call `run::deliver::export`"),
         );
+    }
+    if !options.dry_run {
+        options.tenant.rows.admit(session, &options.sources)?;
     }
     options.warn_of_passwords(session)?;
     session.logged(|| match &options.car {

@@ -1,14 +1,15 @@
 //! Options that select the rows of a tenant.
 
-use std::path::PathBuf;
+use std::{ffi::OsString, path::PathBuf};
 
 use owners::{
     map::Map,
     subset::{ForeignRows, Request, Tenant},
 };
 
+use super::whole_database::refuse_in_hosted_home;
 use crate::{
-    Error,
+    Error, Session,
     settings::{InvalidOption, requires, text},
 };
 
@@ -33,6 +34,10 @@ pub struct RowOptions {
     /// Choose what happens to references to rows of other tenants or of excluded tables [default: as the links of the map say, or refuse]
     #[arg(long, value_enum, value_name = "ACTION")]
     pub foreign_rows: Option<ForeignRowsAction>,
+    /// Lets the tenant of a hosted home have a database without a row filter. A plan has its own key for this.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub whole_database: bool,
 }
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum, serde::Deserialize)]
@@ -62,6 +67,16 @@ impl RowOptions {
         match self.tenant_schema {
             Some(_) => ("tenant-schema", true),
             None => ("tenant", self.tenant.is_some()),
+        }
+    }
+
+    /// Fails if a snapshot of these sources would give a hosted tenant a whole database without consent.
+    pub(crate) fn admit(&self, session: &Session, sources: &[OsString]) -> Result<(), Error> {
+        match session.home() {
+            Ok(home) if !self.has_tenant() && !self.whole_database => {
+                refuse_in_hosted_home(&home, sources)
+            }
+            _ => Ok(()),
         }
     }
 

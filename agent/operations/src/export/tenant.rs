@@ -123,7 +123,7 @@ impl TenantOptions {
         }
     }
 
-    pub(super) fn has_tenant(&self) -> bool {
+    pub(crate) fn has_tenant(&self) -> bool {
         self.any_tenant().1
     }
 

@@ -15,7 +15,10 @@ use super::{
     setting::{quoted_key, spelling, split_key, table_of},
     split_source, state,
 };
-use crate::{Error, ErrorCode, Session, shared_state::needs_local_home, text::Printable};
+use crate::{
+    Error, ErrorCode, Session, export::whole_database::refuse_in_hosted_home,
+    shared_state::needs_local_home, text::Printable,
+};
 
 /// Change of `plans.toml` that is checked, but not written. Other changes wait until it is dropped.
 pub struct Planned {
@@ -167,8 +170,17 @@ impl Planned {
         &self.plan
     }
 
-    /// Writes the file.
+    /// Writes the file. In the home of a hosted tenant, a database needs a row filter or the key `whole-database`.
     pub fn apply(&self) -> Result<(), Error> {
+        if !self.plan.whole_database && !self.plan.export.tenant.has_tenant() {
+            refuse_in_hosted_home(&self.path.with_file_name(""), &self.plan.sources)?;
+        }
+        self.apply_admitted()
+    }
+
+    /// Writes the file, for a caller that has checked which databases the tenants of a server share.
+    #[doc(hidden)]
+    pub fn apply_admitted(&self) -> Result<(), Error> {
         self.intake.apply()?;
         let saved = select(super::parse(&self.text)?, &self.plan.name)?;
         // No round has shown yet what the map withholds, so the first one must at least find its owners.

@@ -89,6 +89,7 @@ impl PutBackOptions {
             foreign_rows: self
                 .unlink_foreign_rows
                 .then_some(ForeignRowsAction::Unlink),
+            ..RowOptions::default()
         }
     }
 

@@ -122,7 +122,7 @@ pub(super) fn apply(
     let (home, name) = (context.home()?, &planned.plan().name);
     hosted::admit(&home, &planned.text)?;
     if !dry_run {
-        planned.apply()?;
+        planned.apply_admitted()?;
         // The warnings name a database that cannot be read, and the first run then stores the map.
         let _ = planned.plan().store_map(context);
     }
