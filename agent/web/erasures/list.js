@@ -38,7 +38,7 @@ const isErasure = objectOf({
     traces: optional(objectOf({ keys: tableOf(isDigests), left: tableOf(isDigests) })),
     is_spared: optional(tableOf(isBoolean, isDigest)),
   }),
-  files: optional(objectOf({ patterns: listOf(isText), protecting: listOf(isText), paths: isDigests })),
+  files: optional(objectOf({ patterns: listOf(isText), protecting: listOf(isText), paths: isDigests, objects: optional(listOf(isUnsigned(32n))) })),
   exports: objectOf({ is_name_shared: isBoolean, sources: listOf(isUnsigned(64n)) }),
   tenant: optional((name) => objectOf({ key: objectOf({ column: isText, value: isText }) })(name) || objectOf({ schema: isText })(name)),
 });

@@ -67,7 +67,9 @@ impl ErasureList {
                 let doubtful =
                     outcome.erase(database, &rules, (&erasure.person, time_ms), progress)?;
                 outcome.leave_out(database, &rules, (&doubtful, time_ms), progress)?;
-                if outcome.edits.values().all(|rows| rows.is_empty()) {
+                let has_objects =
+                    database.description().has_large_objects && !erasure.files.objects.is_empty();
+                if outcome.edits.values().all(|rows| rows.is_empty()) && !has_objects {
                     continue;
                 }
                 keep_present(&mut erasure.person, database, &outcome, progress)?;

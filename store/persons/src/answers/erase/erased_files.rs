@@ -34,6 +34,9 @@ pub(super) struct ErasedFiles {
     protecting: BTreeSet<String>,
     /// Digests of each ending of two or more names of the deleted paths.
     paths: BTreeSet<Digest>,
+    /// Ids of the deleted large objects. A snapshot can have one that no row named yet.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) objects: BTreeSet<u32>,
 }
 
 /// The files that one row names.
@@ -111,7 +114,7 @@ impl ErasedFiles {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.patterns.is_empty() && self.paths.is_empty()
+        self.patterns.is_empty() && self.paths.is_empty() && self.objects.is_empty()
     }
 
     pub(super) fn has_patterns(&self) -> bool {
@@ -122,6 +125,7 @@ impl ErasedFiles {
         self.patterns.extend(other.patterns.iter().cloned());
         self.protecting.extend(other.protecting.iter().cloned());
         self.paths.extend(&other.paths);
+        self.objects.extend(&other.objects);
     }
 
     /// Returns true if an erasure has deleted a path, or a directory above it. The path begins with the name of its tree.

@@ -11,15 +11,20 @@ use owners::{
     large_objects::{add_large_objects, holds_large_object},
 };
 
+/// Returns the objects of the erased values, and the `deleted` ones, as far as no other value names them.
 pub(super) fn released(
     input: &mut Input<'_>,
     schema: &Schema,
     edits: &Edits,
+    deleted: &BTreeSet<u32>,
 ) -> Result<BTreeSet<u32>, PrivacyError> {
-    let (mut erased, mut kept) = (BTreeSet::new(), BTreeSet::new());
-    if edits.is_empty() || !input.database.description().has_large_objects {
-        return Ok(erased);
+    let has_objects = input.database.description().has_large_objects;
+    if !has_objects || (edits.is_empty() && deleted.is_empty()) {
+        return Ok(BTreeSet::new());
     }
+
+    let mut erased = deleted.clone();
+    let mut kept = BTreeSet::new();
     for table in &schema.tables {
         let mut columns = Vec::from_iter(0..table.columns.len());
         columns.retain(|column| holds_large_object(&table.columns[*column]));

@@ -54,6 +54,8 @@ pub(super) struct Outcome {
     pub(super) edits: Edits,
     /// Rows that name no file after the erasures.
     pub(super) released: Rows,
+    /// Large objects that the erasures have deleted from the database.
+    pub(super) deleted_objects: BTreeSet<u32>,
     likeness: Likeness,
     doubts: Doubts,
     pub(super) warnings: BTreeSet<String>,
@@ -296,7 +298,7 @@ impl Outcome {
         (self.warnings).extend(self.doubts.warnings(input, &schema, &self.edits)?);
 
         let mut changes = Vec::new();
-        let objects = large_objects::released(input, &schema, &self.edits)?;
+        let objects = large_objects::released(input, &schema, &self.edits, &self.deleted_objects)?;
         if !objects.is_empty() {
             let mut lines = RowChanges::default();
             input.large_objects(true, |id, line| {

@@ -104,6 +104,7 @@ impl ErasureList {
             groups[0]
                 .values()
                 .for_each(|group| files.extend(&group.files));
+            outcome.deleted_objects.clone_from(&files.objects);
 
             let is_restored = restored.databases.contains(&source);
             if (is_restored && groups.iter().any(|all| !all.is_empty())) || files.has_patterns() {

@@ -153,7 +153,7 @@ impl Task<'_> {
                 .try_for_each(|pattern| search.add_pattern(pattern))?;
             bystanders.check(&mut search)?;
             let mut survey = Survey::new(&mut search, person)?;
-            let result = match first.take() {
+            let mut result = match first.take() {
                 Some(result) => result,
                 None => self.describe(&mut search, &mut survey)?,
             };
@@ -176,7 +176,7 @@ impl Task<'_> {
             bystanders = Bystanders::read(self.stored, &mut search, &edits)?;
             let (input, schema) = (&mut search.input, &search.schema);
             let planned = Edits::from_iter(survey.plan.edits.clone());
-            let objects = large_objects::released(input, schema, &planned)?;
+            let objects = large_objects::released(input, schema, &planned, &BTreeSet::new())?;
             let lacks_triggers = |name: &str| schema.names_in_triggers_with(name).is_empty();
             let copies = text_indexes::copies(input, schema, &planned, lacks_triggers)?;
             edits.extend(copies.into_iter().map(|(table, row)| Edit {
@@ -187,6 +187,7 @@ impl Task<'_> {
             drop(search);
             database.edit(&edits)?;
             database.delete_large_objects(&objects)?;
+            result.patterns.objects.extend(objects);
             for edit in &edits {
                 columns.extend(
                     edit.values
