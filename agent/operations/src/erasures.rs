@@ -178,6 +178,17 @@ impl Erasures {
         self.apply_to(session, blocks, snapshot, &[source], "are restored too")
     }
 
+    /// Does the same as [`Erasures::apply`] for a command that shows only the names of files.
+    pub(crate) fn apply_to_files(
+        &self,
+        session: &Session,
+        blocks: &dyn Blocks,
+        snapshot: &OpenSnapshot,
+    ) -> Result<(), Error> {
+        let trees = sources_of(snapshot, is_tree);
+        self.apply_to(session, blocks, snapshot, &trees, "are named too")
+    }
+
     /// Does the same as [`Erasures::apply`] for two compared snapshots. The list in either download applies to both.
     pub(crate) fn apply_to_both(
         mut self,

@@ -11,6 +11,7 @@ use snapshot::{
 
 use crate::{
     Error, ErrorCode, Session,
+    erasures::{ErasureOptions, Erasures},
     input::{KeyOptions, path_pattern},
     place::{Place, PlaceOptions},
     text::{Printable, short_cid},
@@ -25,6 +26,8 @@ pub struct Options {
     #[command(flatten)]
     pub keys: KeyOptions,
     #[command(flatten)]
+    pub erasures: ErasureOptions,
+    #[command(flatten)]
     pub place: PlaceOptions,
 }
 
@@ -33,6 +36,7 @@ impl Options {
         Self {
             pattern,
             keys: KeyOptions::default(),
+            erasures: ErasureOptions::default(),
             place: PlaceOptions::default(),
         }
     }
@@ -52,9 +56,11 @@ pub fn run(
     options: &Options,
     on_found: &mut dyn FnMut(Found<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    options.erasures.check()?;
+    let erasures = options.erasures.load(session, &options.keys)?;
     if let Some(place) = options.place.open(session, &options.keys)? {
         return place.logged(session, "find", || {
-            search_place(session, &place, &options.pattern, on_found)
+            search_place(session, &place, &options.pattern, &erasures, on_found)
         });
     }
     let store = session.open_store_to_read("find")?;
@@ -77,7 +83,11 @@ pub fn run(
         let locations = ids.map(|id| catalog::source_location(&store, id));
         let locations: Vec<_> = locations.collect::<Result<_, _>>()?;
         let progress = &session.progress;
-        let searched = search.add(&store, &snapshot, &trees, &locations, number, progress);
+        let searched = erasures
+            .apply_to_files(session, &store, &snapshot)
+            .and_then(
+                |()| Ok(search.add(&store, &snapshot, &trees, &locations, number, progress)?),
+            );
         damage.note(listed, searched)?;
         newest = Some(snapshot);
     }
@@ -106,6 +116,7 @@ fn search_place(
     session: &Session,
     place: &Place,
     pattern: &PathPattern,
+    erasures: &Erasures,
     on_found: &mut dyn FnMut(Found<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let snapshots = place.list(session)?;
@@ -115,7 +126,11 @@ fn search_place(
         blocks = place.blocks(&[listed.root]);
         let snapshot = newest.insert(place.open(&listed.root)?);
         let trees = contents::trees(&connectors::PLANNER.select(snapshot, &Selection::default())?);
-        let searched = search.add(&blocks, snapshot, &trees, &[], number, &session.progress);
+        let searched = erasures
+            .apply_to_files(session, &blocks, snapshot)
+            .and_then(|()| {
+                Ok(search.add(&blocks, snapshot, &trees, &[], number, &session.progress)?)
+            });
         damage.note(listed, searched)?;
     }
     let versions = search.finish();
@@ -139,12 +154,8 @@ struct Damage {
 
 impl Damage {
     /// Returns all errors that are not damage.
-    fn note(
-        &mut self,
-        listed: &ListedSnapshot,
-        searched: Result<(), ContentsError>,
-    ) -> Result<(), Error> {
-        match searched.map_err(Error::from) {
+    fn note(&mut self, listed: &ListedSnapshot, searched: Result<(), Error>) -> Result<(), Error> {
+        match searched {
             Err(error) if error.is_unverified() => {
                 self.first.get_or_insert(error);
                 self.roots.push(short_cid(&listed.root));

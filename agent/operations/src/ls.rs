@@ -11,6 +11,7 @@ use snapshot::{
 
 use crate::{
     Error, Session,
+    erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
     place::PlaceOptions,
 };
@@ -30,6 +31,8 @@ pub struct Options {
     #[command(flatten)]
     pub keys: KeyOptions,
     #[command(flatten)]
+    pub erasures: ErasureOptions,
+    #[command(flatten)]
     pub place: PlaceOptions,
 }
 
@@ -40,6 +43,7 @@ impl Options {
             path: None,
             sources: Vec::new(),
             keys: KeyOptions::default(),
+            erasures: ErasureOptions::default(),
             place: PlaceOptions::default(),
         }
     }
@@ -60,14 +64,18 @@ pub enum Item<'a> {
     },
 }
 
-/// Passes first the files to `on_item`, and then the tables. Fails if a pattern matches nothing.
+/// Passes first the files to `on_item`, without erased ones, and then the tables. Fails if a pattern matches nothing.
 pub fn run(
     session: &Session,
     options: &Options,
     on_item: &mut dyn FnMut(Item<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let (input, keys, place) = (&options.input, &options.keys, &options.place);
+    options.erasures.check()?;
+    let erasures = options.erasures.load(session, keys)?;
     place.with_snapshot(session, input, keys, "ls", |blocks, snapshot| {
+        erasures.apply_to_files(session, blocks, &snapshot)?;
+
         let selection = Selection {
             sources: options.sources.clone(),
             ..Selection::default()

@@ -72,6 +72,17 @@ fn files_that_only_erased_rows_name_stay_out_of_all_restores() {
     assert_eq!(app.files("part"), ["8/scan.pdf", "same.jpg"]);
     assert_eq!(app.ok("dump latest up/8/scan.pdf"), "8/scan.pdf");
     app.run("dump latest up/7/scan.pdf").failed(1, "scan.pdf");
+    for line in ["ls latest", "find scan.pdf"] {
+        let names = app.run(line).stdout;
+        assert!(
+            names.contains("8/scan.pdf") && !names.contains("7/scan.pdf"),
+            "{names}"
+        );
+        assert!(
+            app.ok(&format!("{line} --ignore-erasures"))
+                .contains("7/scan.pdf")
+        );
+    }
     app.ok("drill latest");
     let copy = app.ok(&format!("recipients add latest {}", app.stranger("other")));
     app.ok(&format!("verify {copy}"));

@@ -170,7 +170,7 @@ fn compare(
     let mut counter = RowCounter::new(session, blocks, opened);
     let [first, second] = opened.each_ref().map(|one| &one.manifest.snapshot.session);
     let older = usize::from(second < first);
-    // A list of erasures names no files, so each file that is gone since may be an erased person's.
+    // An erasure names only the files that a pattern found, so any other that is gone since may be the person's too.
     let mut streams = opened[older].manifest.streams.iter();
     let has_erased_rows = streams.any(|stream| opened[older].erased_rows(stream) > 0);
     let mut unnamed = 0_u64;

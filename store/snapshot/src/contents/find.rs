@@ -6,7 +6,7 @@ use protocol::{list::Extent, paths::PathEntry};
 
 use super::{
     ContentsError, Item, PathPattern,
-    entries::{EntryReader, malformed, read_lines},
+    entries::{EntryReader, malformed, read_entries, read_lines},
     search::{PlacedPart, index_parts},
 };
 use crate::{blocks::Blocks, open::OpenSnapshot, progress::Progress};
@@ -86,6 +86,19 @@ impl<'a> Search<'a> {
                 prefixes: self.prefixes(&snapshot.manifest.sources[source].name, location),
             };
             let stream = item.stream;
+            // Erasures differ between the snapshots that share a part.
+            if !snapshot.erased_entries(stream).is_empty() {
+                read_entries(blocks, snapshot, stream, progress, |entries| {
+                    while let Some(found) = entries.next_entry()? {
+                        if let Some(version) = self.version(found.entry, tree, number) {
+                            self.versions[version].last = number;
+                        }
+                    }
+                    Ok::<_, ContentsError>(())
+                })?;
+                continue;
+            }
+
             let parts = index_parts(blocks, snapshot, stream, progress)?;
             let is_new = |part: &&PlacedPart| !self.parts.contains_key(&tree.key(&part.extent));
             let new: Vec<PlacedPart> = parts.iter().filter(is_new).copied().collect();
@@ -140,7 +153,8 @@ impl<'a> Search<'a> {
             let line = lines.next_line()?.ok_or_else(malformed)?;
             left = left.checked_sub(line.len()).ok_or_else(malformed)?;
             if self.may_match(line, tree) {
-                found.extend(self.version(line, tree, number)?);
+                let entry = PathEntry::parse(line).map_err(|_| malformed())?;
+                found.extend(self.version(entry, tree, number));
             }
         }
         Ok(found)
@@ -173,16 +187,15 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Returns the number of the version in a line, if it matches the pattern.
+    /// Returns the number of the version of an entry, if it matches the pattern.
     fn version(
         &mut self,
-        line: &[u8],
+        entry: PathEntry,
         tree: &SearchedTree<'_>,
         number: usize,
-    ) -> Result<Option<usize>, ContentsError> {
-        let entry = PathEntry::parse(line).map_err(|_| malformed(tree.item.stream))?;
+    ) -> Option<usize> {
         if !self.is_match(&entry.path, tree) {
-            return Ok(None);
+            return None;
         }
         let name = tree.item.name_of_path(&entry.path);
         // The times of directories change with every new file.
@@ -200,6 +213,6 @@ impl<'a> Search<'a> {
                 last: number,
             });
         }
-        Ok(Some(version))
+        Some(version)
     }
 }

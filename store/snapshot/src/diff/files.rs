@@ -38,7 +38,16 @@ pub fn diff_files<E: From<ContentsError>>(
     let (old, new) = (parts(&before)?, parts(&after)?);
     let place = |extent: &Extent| (extent.segment.block, extent.offset, extent.len);
     let places = [&old, &new].map(|parts| parts.iter().map(|part| place(&part.extent)));
-    let [old_places, new_places] = places.map(|places| places.collect::<HashSet<_>>());
+    // Only a reader of the whole index knows the offsets by which it skips erased entries.
+    let mut trees = [before, after].into_iter();
+    let has_erased = trees.any(|tree| !tree.snapshot.erased_entries(tree.stream).is_empty());
+    let [old_places, new_places] = places.map(|places| {
+        if has_erased {
+            HashSet::new()
+        } else {
+            places.collect()
+        }
+    });
     let old = old
         .iter()
         .filter(|part| !new_places.contains(&place(&part.extent)));
