@@ -13,8 +13,10 @@ fn large_objects_of_an_erased_person_leave_the_source_and_restores() {
         "erased_objects",
         "CREATE TABLE users (id int PRIMARY KEY, email text, scan oid, logo oid);
         INSERT INTO users VALUES (7, 'alice@example.org', lo_from_bytea(101, 'hers'), lo_from_bytea(102, 'shared')),
-            (8, 'bob@example.org', lo_from_bytea(103, 'his'), 102)",
+            (8, 'bob@example.org', lo_from_bytea(103, 'his'), 102);
+        SELECT lo_from_bytea(104, 'her upload'); ALTER TABLE users ADD later oid",
     );
+    SERVER.psql(&source, "UPDATE users SET later = 104 WHERE id = 7");
     sandbox.ok(&["subject", "map", &source]);
     sandbox.ok(&["subject", "erase", "alice@example.org", "--yes"]);
     import_latest(&sandbox, &target, &[]).succeeded();
@@ -85,4 +87,24 @@ fn pg_dump_does_not_lift_the_limit_of_a_silent_reader() {
     });
     assert!(log.contains("SET lock_timeout = 0"), "{log}");
     assert!(!log.contains("SET idle_in_transaction"), "{log}");
+}
+
+#[test]
+fn plain_files_without_a_generated_column_give_4_also_in_a_dry_run() {
+    let (sandbox, source, _) = exported(
+        "lacking_vector",
+        "CREATE TABLE a (title text, words tsvector GENERATED ALWAYS AS (to_tsvector('simple', title)) STORED);
+        INSERT INTO a VALUES ('one')",
+    );
+    let import = ["import", "latest", "--into", "csv", "--format", "csv"];
+    let export = [
+        "export", &source, "--output", "parquet", "--format", "parquet",
+    ];
+    for command in [&import[..], &export] {
+        for option in [&["--dry-run"][..], &[]] {
+            sandbox
+                .run(&[command, option].concat())
+                .exited(4, "a.words");
+        }
+    }
 }

@@ -15,7 +15,11 @@ use snapshot::{
 };
 
 use super::{FileReport, OnEvent, Options, report};
-use crate::{Error, ErrorCode, Session, own_sql, temporary_snapshot::encrypt, text::Printable};
+use crate::{
+    Error, ErrorCode, Session, own_sql,
+    restore::{generated, report::warn_of_format},
+    temporary_snapshot::encrypt,
+};
 
 impl Options {
     /// Writes a file for each table, and completes the entry of the log.
@@ -63,12 +67,14 @@ impl Options {
             bytes: counts.bytes,
             seconds: 0.0,
         };
-        if !self.dry_run {
-            let selection = Selection {
-                format: Some(format),
-                ..Selection::default()
-            };
-            let planned = PLANNER.plan(&snapshot, &Targets::Common(path.into()), &selection)?;
+        let selection = Selection {
+            format: Some(format),
+            ..Selection::default()
+        };
+        let planned = PLANNER.plan(&snapshot, &Targets::Common(path.into()), &selection)?;
+        if self.dry_run {
+            generated::rehearse(session, &blocks, &snapshot, &planned)?;
+        } else {
             let open = || connectors::open_targets(&planned, &Buckets::default());
             let (options, progress) = (ImportOptions::default(), &session.progress);
             import::check(&blocks, &snapshot, &planned, open()?, options, progress)?;
@@ -79,12 +85,7 @@ impl Options {
             let _step = session.step("writing");
             for source in import::import(&blocks, &snapshot, &planned, open()?, options, progress)?
             {
-                for gap in &source.gaps {
-                    session.warn("missing-columns", Printable(gap))?;
-                }
-                for caution in &source.cautions {
-                    session.caution("plain-format", Printable(caution))?;
-                }
+                warn_of_format(session, &source)?;
             }
             let files = path.read_dir().into_iter().flatten().flatten();
             written.bytes = files

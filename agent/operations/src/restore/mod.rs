@@ -17,6 +17,7 @@ mod conversion_report;
 pub(crate) mod file;
 mod format;
 pub(crate) mod gaps;
+pub(crate) mod generated;
 mod loads;
 mod losses;
 mod options;

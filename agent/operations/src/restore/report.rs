@@ -196,8 +196,15 @@ pub(crate) fn report_streams(
 }
 
 /// Reports what plain files lack, or show in another way.
-pub(super) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
+pub(crate) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
     warn_of_cautions(session, &source.cautions);
+    warn_of_missing_columns(session, source)
+}
+
+pub(super) fn warn_of_missing_columns(
+    session: &Session,
+    source: &SourceReport,
+) -> Result<(), Error> {
     let mut gaps = source.gaps.iter();
     gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
 }

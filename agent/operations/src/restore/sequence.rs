@@ -18,6 +18,7 @@ use super::{
     Settings,
     conversion::Conversions,
     gaps::warn_of_gaps,
+    generated,
     parts::{refuse_part_for_whole, warn_of_parts},
     replace::refuse_deletion_of_inputs,
 };
@@ -153,6 +154,7 @@ impl<'a> Sequence<'a> {
         checked: &Checked,
     ) -> Result<(), Error> {
         warn_of_parts(session, &self.sources)?;
+        generated::rehearse(session, blocks, self.snapshot, &self.sources)?;
         let progress = &session.progress;
         let (targets, options) = (self.open_targets(checked)?, checked.options);
         import::check_space(&self.sources, &targets, options)?;

@@ -28,8 +28,6 @@ pub struct Formulas {
     pub table: TableDescription,
     /// Columns that only the database can compute.
     pub left_out: Vec<GeneratedColumn>,
-    /// Names of those among them that are data, and no index for a search.
-    lacking: Vec<String>,
     computed: Vec<Computed>,
     stored: RowCodec,
     widened: RowCodec,
@@ -65,17 +63,11 @@ impl Schema {
             });
         }
 
-        let mut lacking: Vec<String> = left_out.iter().map(|one| one.name.clone()).collect();
-        lacking.retain(|name| {
-            let column = self.as_ordinary(stored, name);
-            !self.syntax.column_type(&column).is_search_vector()
-        });
         Formulas {
             stored: RowCodec::new(self.syntax, stored),
             widened: RowCodec::new(self.syntax, &table),
             table,
             left_out,
-            lacking,
             computed,
             fields: Vec::new(),
         }
@@ -139,7 +131,8 @@ impl Formulas {
     /// Iterates over the names of the columns whose values are missing in all rows, or in some.
     pub fn lacking(&self) -> impl Iterator<Item = &str> {
         let failed = self.computed.iter().filter(|column| column.has_failed);
-        let names = self.lacking.iter().chain(failed.map(|column| &column.name));
+        let left_out = self.left_out.iter().map(|column| &column.name);
+        let names = left_out.chain(failed.map(|column| &column.name));
         names.map(String::as_str)
     }
 

@@ -3,15 +3,11 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{BufWriter, Read, Write},
+    io::{BufWriter, Write},
     sync::Arc,
 };
 
-use connectors::{
-    PLANNER,
-    plain::{GeneratedColumns, SCHEMA_SIZE_MAX, TableTarget},
-    tree::ArchivedFile,
-};
+use connectors::{PLANNER, plain::TableTarget, tree::ArchivedFile};
 use delivery::live_copy::inventory::{NAME_LEN_MAX, is_path};
 use protocol::{
     manifest::{Stream, StreamKind},
@@ -21,13 +17,17 @@ use snapshot::{
     disk::substitutes::link_file,
     import::{self, PlannedSource, Selection},
     seeking::{SeekableIndex, SeekableSnapshot, SeekableStream},
-    target::{ImportOptions, TableFormat, TargetError},
+    target::{ImportOptions, TableFormat},
 };
 use system::{OsError, names};
 use tables::{file_names::file_name, schema::GeneratedColumn};
 
 use super::{STAMP, change::Change, directory::digest, places::Places};
-use crate::{Error, Session, hard_links, restore::warn_of_cautions, text::Printable};
+use crate::{
+    Error, Session, hard_links,
+    restore::{generated, warn_of_cautions},
+    text::Printable,
+};
 
 /// Number of bytes of a file that are copied at once.
 const PART_LEN: u32 = 1 << 20;
@@ -53,38 +53,9 @@ pub(super) fn find_generated(
     } = delivery;
     let mut found = Generated::new();
     for part in PLANNER.select(snapshot, &Selection::default())? {
-        let Some(&schema) = part
-            .streams
-            .iter()
-            .find(|stream| stream.meta.kind == StreamKind::Before)
-        else {
-            continue;
-        };
-        let mut sql = Vec::new();
-        import::read(
-            &**blocks,
-            snapshot,
-            schema.into(),
-            &session.progress.uncounted(),
-            |content| {
-                let read = Read::take(content, SCHEMA_SIZE_MAX as u64 + 1).read_to_end(&mut sql);
-                read.map_err(TargetError::unreadable(&schema.meta.name))
-            },
-        )?;
-        // Writing the tables warns of a malformed schema.
-        let generated = GeneratedColumns::read(part.source, &sql).unwrap_or_default();
-        for table in part
-            .streams
-            .iter()
-            .filter(|stream| stream.meta.kind == StreamKind::Table)
-        {
-            let columns = generated.of(&table.meta);
-            if !columns.is_empty() {
-                found
-                    .entry(part.source.name.clone())
-                    .or_default()
-                    .insert(table.meta.name.clone(), columns);
-            }
+        let tables = generated::find(session, &**blocks, snapshot, &part)?;
+        if !tables.is_empty() {
+            found.insert(part.source.name.clone(), tables);
         }
     }
     Ok(found)
