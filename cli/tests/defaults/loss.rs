@@ -20,6 +20,21 @@ fn no_part_replaces_the_whole() {
         .exited(1, "--allow-loss app");
     assert_eq!(app.sql("SELECT count(*) FROM orders"), "3");
 
+    for selection in [
+        "--tenant tenants.id=1",
+        "--tenant tenant_id=1",
+        "--exclude-table orders",
+    ] {
+        app.ok(&format!("export sqlite:app.db {selection}"));
+        std::fs::copy(app.0.path("app.db"), app.0.path("moved.db")).expect("copies");
+        let replace = "import latest --into sqlite:moved.db --replace --yes";
+        app.run(replace).exited(1, "--allow-loss app");
+        assert_eq!(app.query("moved.db", "SELECT count(*) FROM orders"), "3");
+        app.ok(&format!("{replace} --allow-loss app"));
+        // An earlier restore of the part has no rest.
+        app.ok(replace);
+    }
+
     app.0.write("data/notes.txt", "good");
     app.0.write("data/wedding.mp4", "the only copy");
     app.ok("export data --exclude *.mp4");

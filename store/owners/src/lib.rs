@@ -19,6 +19,7 @@ pub mod name_lists;
 pub mod output;
 pub mod path_field;
 pub mod person_columns;
+pub mod rest;
 pub mod schema;
 pub mod serde_forms;
 pub mod sort;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, net::ToSocketAddrs};
 
-use connectors::database::locate;
+use connectors::{AllEngines, database::locate, open_database};
 use snapshot::{
     blocks::Blocks,
     catalog,
@@ -13,6 +13,7 @@ use snapshot::{
     target::Deletion,
 };
 use system::names;
+use tables::database::Engines;
 
 use super::Sequence;
 use crate::{Error, Session, export::describe, omissions, plans_file, text::Printable};
@@ -72,6 +73,7 @@ pub(super) fn refuse_part_for_whole(
             can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
         } else {
             is_source(session, &target)?
+                || has_other_rows(session, blocks, sequence.snapshot, part)?
         };
         if loses_rest {
             let target = location::redact(&target);
@@ -143,6 +145,23 @@ fn is_other_spelling(known: &[u8], wanted: &[u8]) -> Option<bool> {
     };
     let ((known_name, known_host), (name, host)) = (split(known)?, split(wanted)?);
     Some(known_name == name && !addresses(&known_host)?.is_disjoint(&addresses(&host)?))
+}
+
+/// Returns true if the target of a database has other tenants than the snapshot, or rows in a table that the export has left out.
+fn has_other_rows(
+    session: &Session,
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    part: &PlannedSource<'_>,
+) -> Result<bool, Error> {
+    // A damaged database is what `--replace` is for.
+    let (Ok(mut target), Some(stream)) = (open_database(&part.target), part.streams.first()) else {
+        return Ok(false);
+    };
+    let progress = &session.progress.uncounted();
+    let source = stream.meta.source as usize;
+    let mut stored = AllEngines.open_stored(blocks, snapshot, source, progress)?;
+    Ok(owners::rest::is_in(&mut *target, &mut *stored, progress)?)
 }
 
 /// Returns true if the target of a file tree has files that the snapshot lacks.
