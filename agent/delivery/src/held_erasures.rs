@@ -1,25 +1,32 @@
-//! Keeps the list of erasures of a home beside its copies in a directory or a bucket, so that no recovery forgets it.
+//! Keeps the list of erasures of a home beside its copies in a directory or a bucket, or at a peer, so that no recovery forgets it.
 //!
 //! The first line of the file has the id of a node, a space, and its signature in hexadecimal. The list follows.
 
 use data_encoding::HEXLOWER;
-use holders::copies::{Address, Caller, CopyError, Folder, Settings, StorageError};
+use holders::{
+    copies::{Address, Caller, CopyError, Folder, Settings, StorageError},
+    holding::PeerHolder,
+};
 use persons::ErasureList;
+use snapshot::home::Home;
 
 use crate::{DeliveryError, format};
 
 const FILE: &str = "erasures.signed";
 
-/// Returns the list in the folder of a home, with the node that has signed it. A recovered home has the folder of another node.
-pub fn read(folder: &Folder) -> Result<Option<(ErasureList, String)>, DeliveryError> {
-    let bytes = match folder.read(FILE, ErasureList::SIZE_MAX) {
+/// Returns the signed list in the folder of a home.
+pub fn read(folder: &Folder) -> Result<Option<Vec<u8>>, CopyError> {
+    match folder.read(FILE, ErasureList::SIZE_MAX) {
         // A bucket can deny the request for a missing file.
-        Ok(None) | Err(CopyError::Storage(StorageError::Denied { .. })) => return Ok(None),
-        Ok(Some(bytes)) => bytes,
-        Err(error) => return Err(error.into()),
-    };
+        Err(CopyError::Storage(StorageError::Denied { .. })) => Ok(None),
+        read => read,
+    }
+}
+
+/// Returns a list with the node that has signed it. A recovered home has the copies of another node.
+pub fn verify(signed: &[u8]) -> Result<(ErasureList, String), DeliveryError> {
     let verified = || {
-        let (line, list) = str::from_utf8(&bytes).ok()?.split_once('\n')?;
+        let (line, list) = str::from_utf8(signed).ok()?.split_once('\n')?;
         let (node, signature) = line.split_once(' ')?;
         let signature = HEXLOWER.decode(signature.as_bytes()).ok()?;
         let is_signed = format::has_signed(node, &message(list.as_bytes()), &signature);
@@ -28,47 +35,65 @@ pub fn read(folder: &Folder) -> Result<Option<(ErasureList, String)>, DeliveryEr
             node.to_owned(),
         ))
     };
-    let list = verified().ok_or(DeliveryError::Invalid(
+    verified().ok_or(DeliveryError::Invalid(
         "a list of erasures without its signature",
-    ))?;
-    Ok(Some(list))
+    ))
 }
 
-/// Gives the home and a holder the erasures that only the other one has. Does nothing for other kinds of holders.
+/// Gives the home and a holder the erasures that only the other one has. Does nothing for the holders in IPFS.
 pub fn exchange(caller: Caller<'_>, holder: &Settings) -> Result<(), DeliveryError> {
-    if !matches!(holder.address, Address::Directory(_) | Address::Bucket(_)) {
-        return Ok(());
-    }
-    let (home, mut options) = (caller.home, holder.options.clone());
+    let home = caller.home;
+    let mut holder = holder.clone();
     // An erasure must not wait for the time of day.
-    options.limit = None;
-    let environment = holder.environment(home, caller.environment);
-    let node = home.peer_id().to_string();
-    let folder = Folder::open(&holder.address, &options, environment, caller.progress)?;
-    let folder = folder.join(&holder.folder(home));
+    holder.options.limit = None;
 
-    let held = match read(&folder) {
-        Err(DeliveryError::Invalid(_)) => None,
-        read => read?,
-    };
+    match holder.address {
+        Address::Peer(peer) => PeerHolder::new(caller, &holder, peer)?
+            .update_erasures(|held| merge(home, held.as_deref(), false)),
+        Address::Directory(_) | Address::Bucket(_) => {
+            let environment = holder.environment(home, caller.environment);
+            let top = Folder::open(
+                &holder.address,
+                &holder.options,
+                environment,
+                caller.progress,
+            )?;
+            let folder = top.join(&holder.folder(home));
+            let is_inherited = holder.options.folder.is_some();
+            if let Some(signed) = merge(home, read(&folder)?.as_deref(), is_inherited)? {
+                folder.put(FILE, signed)?;
+            }
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Adds the `held` list to that of the home. Returns the signed result, unless the holder has it already.
+///
+/// With `is_inherited`, the home continues the folder of other nodes, whose lists it must not overwrite.
+fn merge(
+    home: &Home,
+    held: Option<&[u8]>,
+    is_inherited: bool,
+) -> Result<Option<Vec<u8>>, DeliveryError> {
+    let node = home.peer_id().to_string();
+    let held = held.and_then(|signed| verify(signed).ok());
     let mut all = ErasureList::of_home(home)?.unwrap_or_default();
-    // A recovered home continues the folder of other nodes, whose lists it must not overwrite.
-    let is_own = |signer: &String| *signer == node || holder.options.folder.is_some();
-    if let Some((list, _)) = held
-        .clone()
-        .filter(|(list, signer)| is_own(signer) && *list != all)
+    if let Some((list, signer)) = &held
+        && (*signer == node || is_inherited)
+        && *list != all
     {
-        all = list.add_to(home)?;
+        all = list.clone().add_to(home)?;
     }
-    if all.count() > 0 && held.is_none_or(|(list, _)| list != all) {
-        let list = all.encode();
-        let signature = format::sign(home.node_key(), &message(list.as_bytes()));
-        folder.put(
-            FILE,
-            format!("{node} {}\n{list}", HEXLOWER.encode(&signature)).into_bytes(),
-        )?;
+    if all.count() == 0 || held.is_some_and(|(list, _)| list == all) {
+        return Ok(None);
     }
-    Ok(())
+
+    let list = all.encode();
+    let signature = format::sign(home.node_key(), &message(list.as_bytes()));
+    let signed = format!("{node} {}\n{list}", HEXLOWER.encode(&signature));
+    Ok(Some(signed.into_bytes()))
 }
 
 fn message(list: &[u8]) -> Vec<u8> {

@@ -333,3 +333,36 @@ fn forgotten_copy_leaves_after_its_minimum_time_and_the_grace_period() {
     lyon.assert_recovers(&owner, &[&new]);
     assert_eq!(entries(&lyon.home, "hold.release")[0]["outcome"], "ok");
 }
+
+#[test]
+fn recovery_from_a_peer_brings_no_erased_person_back() {
+    let owner = Sandbox::new();
+    let lyon = Friend::of(&owner, "lyon", "1GiB");
+    owner.sqlite(
+        "app.db",
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
+        INSERT INTO users VALUES (1, 'alice@example.org'), (8, 'bob@example.org')",
+    );
+    // An erasure names all tables, so that the list needs several requests.
+    let tables = (0..200)
+        .map(|number| format!("CREATE TABLE t{number:0>200} (user_id INT REFERENCES users);"));
+    owner.sqlite("app.db", &tables.collect::<String>());
+    let root = owner.ok(&["export", "sqlite:app.db"]);
+    copy(&owner, &root, "lyon");
+    owner.ok(&["subject", "map", "sqlite:app.db"]);
+    owner.ok(&["subject", "erase", "users.id=1", "--yes"]);
+    owner.ok(&["subject", "erasures", "list.txt"]);
+    let list = owner.read("list.txt");
+    assert!(list.len() > 32 << 10, "{}", list.len());
+
+    let identity = owner.home().join("identity.txt").display().to_string();
+    let from = ["--from", &lyon.agent.tcp(), "-i", &identity];
+    let (reader, successor) = (Sandbox::empty(), Sandbox::empty());
+    reader.ok(&[&["recover", &root, "--into", "sqlite:back.db"], &from[..]].concat());
+    successor.ok(&[&["recover", "--new-home"], &from[..]].concat());
+    successor.ok(&["import", &root, "--into", "sqlite:back.db"]);
+    for sandbox in [reader, successor] {
+        let emails = sandbox.sqlite("back.db", "SELECT email FROM users");
+        assert_eq!(emails.trim(), "bob@example.org");
+    }
+}

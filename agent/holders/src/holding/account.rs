@@ -1,4 +1,4 @@
-//! Account of one owner at a holder, in `HOME/held/ID/`: `terms.json`, `ledger.json`, and the store with the copies.
+//! Account of one owner at a holder, in `HOME/held/ID/`: `terms.json`, `ledger.json`, its erasures, and the store with the copies.
 //!
 //! The id is random, because another node can take over the account.
 
@@ -50,7 +50,7 @@ const PRUNE_OPTIONS: PruneOptions = PruneOptions {
 /// Account of an owner at this holder.
 #[derive(Clone, Debug)]
 pub struct Account {
-    directory: PathBuf,
+    pub(super) directory: PathBuf,
     pub terms: Terms,
 }
 

@@ -12,6 +12,7 @@
 mod account;
 mod blocks;
 mod check;
+mod erasures;
 mod error;
 mod ledger;
 mod link;

@@ -30,6 +30,7 @@ use super::{
     PeerError,
     blocks::{for_each_block, links_of},
     check::{Checker, Extent},
+    erasures,
     error::{from_agent, refusal},
     genesis,
     link::{Link, Remote},
@@ -59,11 +60,7 @@ pub struct PeerHolder<'a> {
 
 impl<'a> PeerHolder<'a> {
     /// Finds the member with a peer id. Does not connect yet.
-    pub(crate) fn new(
-        caller: Caller<'a>,
-        settings: &Settings,
-        peer: PeerId,
-    ) -> Result<Self, CopyError> {
+    pub fn new(caller: Caller<'a>, settings: &Settings, peer: PeerId) -> Result<Self, CopyError> {
         let federation = Federation::load(caller.home.path()).map_err(PeerError::from)?;
         let member = federation.members().find(|one| one.invite.peer == peer);
         let invite = &member.ok_or(PeerError::NotMember(Box::new(peer)))?.invite;
@@ -80,6 +77,19 @@ impl<'a> PeerHolder<'a> {
     pub(crate) fn register(&self) -> Result<(), CopyError> {
         self.ask(&self.link()?, &Request::Register(self.registration()?))
             .map(drop)
+    }
+
+    /// Passes the signed list of erasures at the peer to `update`, and sends the one that it returns.
+    pub fn update_erasures<E: From<CopyError>>(
+        &self,
+        update: impl FnOnce(Option<Vec<u8>>) -> Result<Option<Vec<u8>>, E>,
+    ) -> Result<(), E> {
+        let link = self.link()?;
+        let ask = |request: &Request| self.ask(&link, request);
+        if let Some(list) = update(erasures::fetch(&ask, None)?)? {
+            erasures::send(&ask, &list)?;
+        }
+        Ok(())
     }
 
     fn link(&self) -> Result<Link, CopyError> {

@@ -19,7 +19,7 @@ use snapshot::{
 use store::Store;
 
 use super::{
-    PeerError,
+    PeerError, erasures,
     error::refusal,
     link::{Remote, TemporaryNode},
 };
@@ -59,7 +59,7 @@ pub struct RecoveredOwner {
     pub invite: Invite,
     /// Snapshots in the order of their arrival.
     pub snapshots: Vec<HeldSnapshot>,
-    account: String,
+    pub account: String,
 }
 
 impl Guest {
@@ -154,10 +154,13 @@ impl Recovery {
     }
 
     pub(crate) fn holds(&self, root: &Cid) -> bool {
-        self.owners
-            .iter()
-            .flat_map(|owner| &owner.snapshots)
-            .any(|held| held.root == *root)
+        self.owners_of(root).next().is_some()
+    }
+
+    /// Iterates over the owners for which the peer holds a snapshot.
+    pub fn owners_of(&self, root: &Cid) -> impl Iterator<Item = &RecoveredOwner> {
+        let owners = self.owners.iter();
+        owners.filter(move |owner| owner.snapshots.iter().any(|held| held.root == *root))
     }
 
     /// Returns those blocks of some snapshots that the holder has.
@@ -209,6 +212,15 @@ impl Recovery {
             ))),
             _ => Err(PeerError::Unexpected.into()),
         }
+    }
+
+    /// Returns the signed list of erasures of an owner, which is not verified.
+    pub fn erasures(
+        &self,
+        owner: &RecoveredOwner,
+        progress: &Progress,
+    ) -> Result<Option<Vec<u8>>, CopyError> {
+        erasures::fetch(&|request| self.ask(request, progress), Some(&owner.account))
     }
 
     /// Sends a request, and proves the identities again if needed. A holder forgets a proof when it restarts, and after a week.

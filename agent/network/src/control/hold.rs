@@ -19,6 +19,8 @@ pub const CHECKED_BLOCKS_MAX: usize = 64;
 pub const NONCES_MAX: usize = 128;
 /// Maximum number of log entries in an answer.
 pub const ENTRIES_MAX: usize = 512;
+/// Maximum size in bytes of the signed list of erasures of an owner.
+pub const ERASURES_SIZE_MAX: u64 = 256 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -60,6 +62,17 @@ pub enum Request {
     List { account: String },
     /// Answered with [`Answer::Log`], after a proof.
     Log { account: String, first: u64 },
+    /// Keep this part of the sender's signed list of erasures. The last part replaces the earlier list.
+    KeepErasures {
+        offset: u64,
+        part: Blob,
+        is_last: bool,
+    },
+    /// Answered with [`Answer::Part`]. Without an account, it is that of the sender; with one, this needs a proof.
+    Erasures {
+        account: Option<String>,
+        offset: u64,
+    },
 }
 
 /// Facts about an owner that a holder needs when the owner is gone.
@@ -129,6 +142,8 @@ pub enum Answer {
         checkpoint: Blob,
         entries: Vec<Blob>,
     },
+    /// A MiB of a file, or its rest.
+    Part(Blob),
 }
 
 /// Owners that have registered a recipient.

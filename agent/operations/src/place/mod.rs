@@ -160,11 +160,14 @@ impl Place {
             opened => opened,
         }?;
         for holder in self.reader.holders() {
-            if let Source::Packs(packs) = &holder.source {
-                self.opened_folders
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .extend(packs.folders_of(root));
+            let folders = self.opened_folders.lock();
+            let mut folders = folders.unwrap_or_else(PoisonError::into_inner);
+            match &holder.source {
+                Source::Packs(packs) => folders.extend(packs.folders_of(root)),
+                Source::Peer(peer) => {
+                    folders.extend(peer.owners_of(root).map(|one| one.account.clone()))
+                }
+                _ => {}
             }
         }
         Ok(opened)

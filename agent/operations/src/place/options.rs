@@ -207,7 +207,11 @@ impl Dialer<'_> {
             Err(CopyError::Peer(PeerError::Unreachable(why))) => {
                 Err(CopyError::from(PeerError::Unreachable(format!("{name}: {why}"))).into())
             }
-            peer => Ok(Dialed::new(name, Source::Peer(Box::new(peer?)))),
+            peer => {
+                let peer = peer?;
+                self.session.add_read_peer(&peer, self.identities);
+                Ok(Dialed::new(name, Source::Peer(Box::new(peer))))
+            }
         }
     }
 }

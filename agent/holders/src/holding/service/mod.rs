@@ -181,6 +181,19 @@ impl Service {
             Request::Prove(nonce) => self.prove(peer, &nonce),
             Request::List { account } => self.list(&peer, &account),
             Request::Log { account, first } => self.log(&peer, &account, first),
+            Request::KeepErasures {
+                offset,
+                part,
+                is_last,
+            } => own(Refusal::NoQuota)?.keep_erasures(offset, &part.0, is_last),
+            Request::Erasures {
+                account: None,
+                offset,
+            } => own(Refusal::NoQuota)?.erasures(offset),
+            Request::Erasures {
+                account: Some(account),
+                offset,
+            } => self.erasures(&peer, &account, offset),
         }
     }
 

@@ -182,6 +182,20 @@ impl Service {
         })
     }
 
+    /// Gives the list only to the owner: a reader of one snapshot could not decrypt it.
+    pub(super) fn erasures(
+        &self,
+        client: &PeerId,
+        account: &str,
+        offset: u64,
+    ) -> Result<Answer, CopyError> {
+        let account = self.proven_account(client, account)?;
+        if !account.ledger()?.is_owner(&self.proven_recipients(client)) {
+            return Ok(Answer::Part(Blob(Vec::new())));
+        }
+        account.erasures(offset)
+    }
+
     /// Returns the recipients whose nonces a client has returned.
     pub(super) fn proven_recipients(&self, client: &PeerId) -> Vec<String> {
         let mut proofs = lock(&self.proofs);
