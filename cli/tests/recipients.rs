@@ -58,7 +58,12 @@ fn removing_the_own_recipient_of_all_snapshots_is_refused() {
     let me = recipient_of(&sandbox);
     write_tree(&sandbox.path("tree"));
     sandbox.ok(&["export", "tree"]);
-    sandbox.ok(&["recipients", "add", "--all", &them]);
+    let add = ["recipients", "add", "--all", &them];
+    sandbox
+        .run(&add)
+        .exited(1, "first add it to recipients.txt");
+    sandbox.write("home/recipients.txt", format!("{me}\n{them}\n"));
+    sandbox.ok(&add);
     let before = sandbox.ok(&["list"]);
     let remove = ["recipients", "remove", "--all", &me];
     sandbox
@@ -80,12 +85,13 @@ fn removing_the_own_recipient_of_all_snapshots_is_refused() {
 fn new_versions_keep_access_rights_and_known_damage() {
     let (sandbox, other) = (Sandbox::empty(), Sandbox::empty());
     let them = recipient_of(&other);
-    recipient_of(&sandbox);
+    let me = recipient_of(&sandbox);
     write_tree(&sandbox.path("tree"));
     let cid = sandbox.ok(&["export", "-q", "tree"]);
     sandbox.ok(&["share", &cid, "--with", "public"]);
     damage_block_of(&sandbox, &cid, &[]);
     sandbox.run(&["verify", &cid]).exited(3, "is damaged");
+    sandbox.write("home/recipients.txt", format!("{me}\n{them}\n"));
     sandbox.ok(&["recipients", "add", "--all", &them]);
     let listed = sandbox.run(&["status", "--json"]);
     assert!(listed.stdout.contains("\"damaged\":true"), "{listed:?}");

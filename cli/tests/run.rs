@@ -544,7 +544,9 @@ fn changes_recipients_of_all_snapshots() {
         cids.map(|cid| sandbox.ok(&["recipients", "list", cid]))
             .collect()
     };
+    sandbox.write("home/recipients.txt", format!("{me}{them}\n"));
     sandbox.ok(&["recipients", "add", "--all", &them]);
+    sandbox.write("home/recipients.txt", &me);
     assert!(
         recipients().iter().all(|all| all.contains(&them)),
         "{:?}",

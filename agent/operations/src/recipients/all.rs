@@ -76,14 +76,21 @@ pub(super) fn prepare<'a>(
         unknown += find_outdated(&store, copies, &given, is_removal, &mut outdated)?;
     }
     drop(store);
+
+    let own = strings(&home.default_recipients()?);
     if is_removal {
         refuse_lockout(&outdated, &identities)?;
-        if !strings(&home.default_recipients()?).is_disjoint(&given) {
+        if !own.is_disjoint(&given) {
             let message = "later exports would still encrypt to a removed recipient";
             return Err(Error::failed(message).with_hint(
                 "first delete it from recipients.txt in the home; nothing was changed",
             ));
         }
+    } else if !own.is_superset(&given) {
+        let message = "`--all` would let a stranger to this home read deleted data too";
+        return Err(Error::failed(message).with_hint(
+            "for a key of your own, first add it to recipients.txt in the home; for another party, name a snapshot instead of `--all`",
+        ));
     }
     Ok(Planned {
         session,
