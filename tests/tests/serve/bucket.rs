@@ -109,6 +109,28 @@ fn bucket_gets_deliveries_and_the_log_with_only_the_key_of_its_tenant() {
 
 /// Slow, because S3 must start.
 #[test]
+fn tenant_with_only_a_bucket_is_overdue_once_that_has_failed_for_longer_than_the_promise() {
+    let s3 = S3::start();
+    s3.create_bucket("acme", false);
+    let endpoint = s3.endpoint();
+    let mut host = Host::delivering(&format!("bucket-endpoints = ['{endpoint}']"));
+    host.cli("tenant add acme --id 1 --to home/recipients.txt");
+    host.restart();
+    host.call(&format!(
+        "PUT tenants/acme/bucket {{'bucket':'s3://acme','endpoint':'{endpoint}','key_id':'full','secret':'{SECRET}'}}"
+    ))
+    .ok();
+    host.server = None;
+    host.cli("run nightly");
+    host.cli("status");
+
+    drop(s3);
+    host.sandbox.run_at("+3d", &["run", "nightly"]).succeeded();
+    host.sandbox.run_at("+3d", &["status"]).exited(1, "acme");
+}
+
+/// Slow, because S3 must start.
+#[test]
 fn longer_log_in_the_bucket_stops_a_server_whose_disk_was_reset() {
     let s3 = S3::start();
     s3.create_bucket("acme", false);

@@ -304,6 +304,30 @@ fn copy_is_as_old_as_its_delivery_and_each_plan_needs_one() {
 }
 
 #[test]
+fn copy_that_only_a_lost_key_opens_is_none() {
+    let host = delivered();
+    let portal = Portal::open(&host, 1);
+    assert_eq!(Download::of(&portal, &newest(&portal)).status("GET"), 200);
+    assert_eq!(reminded(&host, ""), json!([]));
+
+    let lost = host.fingerprints("tenant-1", "active").concat();
+    let new = text(&portal.add_key("new").ok()["fingerprint"]);
+    host.cli(&format!("tenant confirm tenant-1 {new}"));
+    host.cli(&format!("tenant revoke tenant-1 {lost}"));
+    let overview = portal.overview();
+    assert_eq!(overview["needs_delivery"], true);
+    assert_eq!(overview["copy"], Value::Null);
+    assert_eq!(reminded(&host, ""), json!(["1"]));
+    host.call("POST download-links {'tenant_id':'1'}")
+        .refused(409, "no delivery");
+
+    host.cli("run nightly");
+    assert_eq!(portal.overview()["needs_delivery"], false);
+    assert_eq!(Download::of(&portal, &newest(&portal)).status("GET"), 200);
+    assert_eq!(reminded(&host, ""), json!([]));
+}
+
+#[test]
 fn link_takes_a_company_and_only_a_web_address() {
     let host = start("");
     let link =
@@ -328,4 +352,26 @@ fn link_takes_a_company_and_only_a_web_address() {
         Portal::by_link(&host, &secret).overview()["application"],
         json!({ "company": "<b>Été", "return_url": "https://example.org/a%20b" })
     );
+}
+
+#[test]
+fn token_of_a_backup_waits_for_the_confirmation_of_the_restore() {
+    let mut host = delivered();
+    let application = host.call("POST tokens {'scopes':['portal']}").ok();
+    let secret = text(&application["secret"]);
+    host.server = None;
+    host.shell("mkdir backup && cp -a home tenants backup");
+    let revoke = format!("token revoke {}", text(&application["token"]["id"]));
+    host.cli(&revoke);
+    host.shell("rm -r home tenants && mv backup/* .");
+
+    host.restart();
+    for token in [&secret, &host.admin] {
+        host.call_as(token, "GET reminders")
+            .refused(401, "was restored");
+    }
+    host.cli(&revoke);
+    host.cli("tenant confirm-restore --yes");
+    host.call("GET reminders").ok();
+    assert_eq!(host.call_as(&secret, "GET reminders").status, 401);
 }
