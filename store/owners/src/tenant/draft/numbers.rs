@@ -23,7 +23,7 @@ use crate::{
 /// Number of different values that are compared with each key.
 const PROBES_MAX: usize = 64;
 
-/// Number of agreeing values, of at least two tenants, that show a reference without help from its name.
+/// Number of agreeing values, each of one tenant and together of several, that show a reference without help from its name.
 const PROOF_MIN: usize = 5;
 
 /// Names of columns that refer to their own table.
@@ -266,8 +266,13 @@ impl<'a> Drafter<'a> {
             && ["er", "or", "ee"]
                 .iter()
                 .any(|ending| noun.ends_with(ending));
-        let can_prove = probes.len() >= PROOF_MIN
-            && BTreeSet::from_iter(probes.iter().map(|probe| probe.1)).len() > 1;
+        // The codes of a status, and numbers that each tenant counts from 1, agree with the keys of common persons by chance.
+        let values = Vec::from_iter(probes.chunk_by(|a, b| a.0 == b.0));
+        let apart = Vec::from_iter(values.iter().filter(|tenants| tenants.len() == 1));
+        let is_mostly_apart = 2 * apart.len() > values.len();
+        let can_prove = is_mostly_apart
+            && apart.len() >= PROOF_MIN
+            && BTreeSet::from_iter(apart.iter().map(|tenants| tenants[0].1)).len() > 1;
         let is_named = || {
             purposes::ends_with(&table.columns[column].name, OWN_TABLE)
                 || targets.by_word.contains_key(&stems.concat())
@@ -278,7 +283,6 @@ impl<'a> Drafter<'a> {
             return;
         }
         let mut ranked = BTreeMap::<usize, Vec<Reference>>::new();
-        let values = Vec::from_iter(probes.chunk_by(|a, b| a.0 == b.0));
         let faults = probes.len() / 10;
         // No row has a key for two tenants.
         let telling = if probes.len() - values.len() > faults {
@@ -323,7 +327,9 @@ impl<'a> Drafter<'a> {
             let is_ambiguous = ranked
                 .get(&rank)
                 .is_some_and(|found| found.len() >= RIVALS_MAX);
-            if is_ambiguous || (!has_tenants && (!is_key || rank < 6)) {
+            // A plain word such as `status` needs more than a table whose name ends with it.
+            let is_chance = !is_key && !is_person && !can_prove && !is_self && rank < 6;
+            if is_ambiguous || is_chance || (!has_tenants && (!is_key || rank < 6)) {
                 continue;
             }
             if let Some(reference) = self.try_target(id, probes, target, rank) {
@@ -331,10 +337,7 @@ impl<'a> Drafter<'a> {
             }
         }
         let Some((rank, mut best)) = ranked.pop_last() else {
-            // Unlike the codes of a status, most keys occur in only one tenant.
-
-            let is_apart = values.len() >= APART_MIN
-                && 2 * values.iter().filter(|tenants| tenants.len() == 1).count() > values.len();
+            let is_apart = values.len() >= APART_MIN && is_mostly_apart;
             if is_key
                 && self.is_owned(id.0)
                 && (is_apart || (stems.len() == 1 && ANY_TABLE.contains(&stems[0].as_str())))
