@@ -52,6 +52,9 @@ const OWNERS_MAX: usize = 50_000;
 pub struct Map {
     /// Patterns for tables of which each tenant gets all rows.
     pub shared: Vec<String>,
+    /// Tables that follow their lines, although `shared`, its option or `framework` selects them.
+    #[serde(skip_serializing_if = "Vec::is_empty", rename = "not-shared")]
+    pub not_shared: Vec<String>,
     /// Patterns for tables that stay empty.
     pub exclude: Vec<String>,
     #[serde(rename = "reference")]
@@ -201,6 +204,7 @@ impl Map {
 
     pub fn extend(&mut self, other: Self) {
         self.shared.extend(other.shared);
+        self.not_shared.extend(other.not_shared);
         self.exclude.extend(other.exclude);
         self.references.extend(other.references);
         self.framework.extend(other.framework);
@@ -331,6 +335,19 @@ impl Map {
         })
     }
 
+    /// Returns for each table whether each tenant gets all its rows.
+    pub(crate) fn for_everybody(&self, schema: &Schema) -> Vec<bool> {
+        let roles = self.roles(schema).unwrap_or_default();
+        let lines = self.owner_lines(schema).into_iter().enumerate();
+        lines
+            .map(|(at, line)| match roles.get(at) {
+                Some(Role::Shared) => true,
+                Some(Role::Excluded) => false,
+                _ => line.is_some_and(|(_, line)| line.owner == Owner::Everybody),
+            })
+            .collect()
+    }
+
     fn roles(&self, schema: &Schema) -> Result<Vec<Role>, Problem> {
         let mut roles: Vec<Role> = schema
             .tables
@@ -356,6 +373,12 @@ impl Map {
                     tables = found.map_err(|name| self.places.locate(key, text, name.into()))?;
                 }
                 tables.iter().for_each(|table| roles[table.index] = role);
+            }
+        }
+
+        for table in self.not_shared.iter().flat_map(|name| schema.named(name)) {
+            if roles[table.index] == Role::Shared {
+                roles[table.index] = Role::Ordinary;
             }
         }
         Ok(roles)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use tables::schema::Table;
+use tables::schema::{Schema, Table};
 use toml_edit::{Decor, DocumentMut, Item, Key, Value};
 
 use super::{Map, document::section};
@@ -11,6 +11,8 @@ use super::{Map, document::section};
 pub const HEADER: &str = "\n# What you have seen. Anything else waits until `souverain plan accept` or a new draft adds it here.\n";
 /// Stands between the type of a column and the table that its foreign key leads to.
 const ARROW: &str = " -> ";
+/// Stands for the parent if both tables are for everybody, so that a change of the parent's owner shows.
+const TO_EVERYBODY: &str = " -> everybody";
 
 /// Treatment of what the operator has not seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -60,6 +62,30 @@ impl Seen {
         other.tables.append(&mut self.tables);
         other.code.append(&mut self.code);
         *self = other;
+    }
+
+    /// Marks the links between the tables that a map gives to everybody.
+    pub(crate) fn mark_common_links(&mut self, schema: &Schema, map: &Map) {
+        let is_shared = map.for_everybody(schema);
+        // The callers report a map that does not fit.
+        let references = map
+            .all_references(schema)
+            .into_iter()
+            .flat_map(|all| all.references);
+        for link in
+            references.filter(|one| is_shared[one.child.table] && is_shared[one.parents[0].table])
+        {
+            let table = &schema.tables[link.child.table];
+            for entry in self.tables.get_mut(table.name()).into_iter().flatten() {
+                let (name, kind) = parts(entry);
+                if table
+                    .column(name)
+                    .is_ok_and(|column| link.child.columns == [column])
+                {
+                    *entry = format!("{name}: {kind}{TO_EVERYBODY}");
+                }
+            }
+        }
     }
 
     /// Returns the text of a map that has only this list.
@@ -129,6 +155,10 @@ pub fn entry(table: &Table, column: usize) -> String {
 pub fn parts(entry: &str) -> (&str, &str) {
     let (name, rest) = entry.rsplit_once(": ").unwrap_or((entry, ""));
     (name, rest.split(ARROW).next().unwrap_or(rest))
+}
+
+pub(crate) fn leads_to_everybody(entry: &str) -> bool {
+    entry.ends_with(TO_EVERYBODY)
 }
 
 /// Returns true if an entry shows that its column had no foreign key.

@@ -32,6 +32,7 @@ impl Map {
                 && line.columns.iter().flatten().next().is_none()
         };
         let shared = tables(|line| line.owner == Owner::Everybody);
+        let listed = self.shared.iter().chain(&self.framework);
         let code = self.code.iter().filter(|one| *one.1 == CodeLine::Withhold);
 
         let kinds: [(&str, BTreeSet<&String>); 6] = [
@@ -41,7 +42,9 @@ impl Map {
             ),
             (
                 "a tenant gets all rows of",
-                shared.chain(&self.shared).chain(&self.framework).collect(),
+                shared
+                    .chain(listed.filter(|name| !self.not_shared.contains(name)))
+                    .collect(),
             ),
             (
                 "a tenant gets some columns of the rows that it refers to in",
@@ -70,9 +73,10 @@ impl Map {
         for (table, columns) in &seen.tables {
             let line = self.line(table);
             let known = before.tables.get(table);
-            if self.exclude.contains(table) && !earlier.exclude.contains(table) {
-                decisions.push(format!("withhold the table {table}"));
-            } else if let Some(line) = line.filter(|&line| Some(line) != earlier.line(table)) {
+            if self.not_shared.contains(table) && !earlier.not_shared.contains(table) {
+                decisions.push(format!("no longer share the table {table}"));
+            }
+            if let Some(line) = line.filter(|&line| Some(line) != earlier.line(table)) {
                 decisions.push(format!("set the owner: {table} = {}", line.to_toml()));
             } else if known.is_none() {
                 decisions.push(format!("treat the table {table} as the map says"));

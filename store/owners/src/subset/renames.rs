@@ -34,7 +34,9 @@ impl Map {
         for (name, known) in &seen.tables {
             let own = name.replacen('*', own_schema.unwrap_or("*"), 1);
             match schema.named(&own).first() {
-                Some(table) => renames.0.extend(self.renamed_columns(name, table, known)),
+                Some(table) => renames
+                    .0
+                    .extend(self.renamed_columns(schema, name, table, known)),
                 None if !name.starts_with("*.") => gone.push((name, known)),
                 None => {}
             }
@@ -54,6 +56,7 @@ impl Map {
     /// Finds the columns that have another name in the same place, with the same type.
     fn renamed_columns(
         &self,
+        schema: &Schema,
         name: &str,
         table: &Table,
         known: &[String],
@@ -79,6 +82,10 @@ impl Map {
             let is_delicate = table.column(new).is_ok_and(|column| {
                 secrets::of_column(table, column).is_some()
                     || purposes::is_operators_column(table, column)
+                    // The new name can be that of an owner.
+                    || (purposes::looks_like_key(table, column)
+                        && !is_similar(old, new)
+                        && self.for_everybody(schema)[table.index])
             });
             if (is_in_middle || is_similar(old, new))
                 && (self.withhold.contains(&label) || !is_delicate)
@@ -160,7 +167,7 @@ impl Renames {
     pub(crate) fn apply(&self, map: &mut DocumentMut) {
         for (key, item) in map.iter_mut() {
             match key.get() {
-                "shared" | "exclude" | "framework" => {
+                "shared" | "not-shared" | "exclude" | "framework" => {
                     Texts(&|name| self.of(name)).visit_item_mut(item);
                 }
                 "seen" | "uploads" | "code" => {}

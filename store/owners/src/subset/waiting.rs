@@ -1,6 +1,9 @@
 //! Finds the tables and columns that wait for a decision: those that are new, or whose meaning has changed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use tables::schema::{ConstraintKind, Schema, Table};
 
@@ -32,6 +35,8 @@ pub(crate) enum TableDoubt {
     Divided(String),
     /// Each tenant gets all rows, but this column of another table can now give them to single owners.
     Assigned(String),
+    /// The same holds for this key of a polymorphic pair, if its rows name the table.
+    Typed(String),
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -54,7 +59,8 @@ pub(crate) struct Review<'a> {
     /// Columns that the map names, and so decides on.
     named: BTreeSet<ColumnId>,
     /// Columns that the map calls no reference.
-    plain: BTreeSet<ColumnId>,
+    pub(super) plain: BTreeSet<ColumnId>,
+    pub(super) unseen: OnceCell<BTreeSet<ColumnId>>,
     /// Entries of `withhold` and `secret` that name no column.
     gone: Vec<&'a str>,
 }
@@ -101,6 +107,7 @@ impl<'a> Review<'a> {
             by_child: map.by_child(),
             named,
             plain: declared.plain_columns(schema),
+            unseen: OnceCell::new(),
             gone,
         }
     }
@@ -122,6 +129,11 @@ impl<'a> Review<'a> {
                     .columns
                     .extend(doubt.map(|doubt| ((table.index, column), doubt)));
             }
+        }
+
+        while let Some((at, name)) = self.child_of_divided(&waiting) {
+            waiting.columns.retain(|id, _| id.0 != at);
+            waiting.tables.insert(at, TableDoubt::Divided(name));
         }
 
         for (at, column) in self.needed(&waiting) {
@@ -283,7 +295,7 @@ impl<'a> Review<'a> {
         match self.known(table) {
             Some(known) if is_shared => {
                 let divided = self.new_way(table, known).map(TableDoubt::Divided);
-                divided.or_else(|| self.new_assignment(table).map(TableDoubt::Assigned))
+                divided.or_else(|| self.new_assignment(table))
             }
             None if self.declared.seen.is_some() && !self.is_named(table) => {
                 let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
@@ -298,9 +310,15 @@ impl<'a> Review<'a> {
         let is_way = |&column: &usize| {
             let mut ways = self.references(table, column);
             let own = &table.columns[column].name;
+            if self.plain.contains(&(table.index, column)) {
+                return false;
+            }
             if let Some(entry) = known.iter().find(|entry| seen::parts(entry).0 == own) {
-                return seen::lacks_parent(entry)
-                    && ways.any(|way| way.is_constraint && !self.is_shared(way.parents[0].table));
+                let was_common = seen::leads_to_everybody(entry);
+                return ways.any(|way| {
+                    (was_common || (way.is_constraint && seen::lacks_parent(entry)))
+                        && !self.is_shared(way.parents[0].table)
+                });
             }
 
             let parents = self.parents(table, column);
@@ -309,6 +327,30 @@ impl<'a> Review<'a> {
         };
         let column = (0..table.columns.len()).find(is_way)?;
         Some(table.columns[column].name.clone())
+    }
+
+    /// Returns a shared table with its column that refers to one whose rows can now have owners.
+    fn child_of_divided(&self, waiting: &Waiting) -> Option<(usize, String)> {
+        let is_divided = |at: &usize| {
+            matches!(
+                waiting.tables.get(at),
+                Some(TableDoubt::Divided(_) | TableDoubt::Assigned(_))
+            )
+        };
+        if !waiting.tables.keys().any(is_divided) {
+            return None;
+        }
+
+        let mut shared = self.schema.user_tables().filter(|table| {
+            self.is_shared(table.index) && !waiting.tables.contains_key(&table.index)
+        });
+        shared.find_map(|table| {
+            let column = (0..table.columns.len()).find(|&column| {
+                !self.plain.contains(&(table.index, column))
+                    && self.parents(table, column).iter().any(is_divided)
+            })?;
+            Some((table.index, table.columns[column].name.clone()))
+        })
     }
 
     /// Returns the tables that a column refers to, by a declaration or by its name.
@@ -325,13 +367,16 @@ impl<'a> Review<'a> {
     /// Returns true if a column can name an owner in another way than through its `parents`.
     pub(super) fn names_owner(&self, table: &Table, column: usize, parents: &[usize]) -> bool {
         let is_unexplained = parents.is_empty() && !self.plain.contains(&(table.index, column));
-        let mut lines = self.lines.iter().flatten();
-        let names_tenant = table.primary != [column]
-            && lines.any(|(_, line)| line.column.as_ref() == Some(&table.columns[column].name));
-
         (is_unexplained && self.model.may_name_owner(table, column))
             || (self.model.pairs).contains_key(&(self.model.first(table).index, column))
-            || names_tenant
+            || self.names_tenant(table, column)
+    }
+
+    /// Returns true if a column has the name of a tenant column.
+    pub(super) fn names_tenant(&self, table: &Table, column: usize) -> bool {
+        let mut lines = self.lines.iter().flatten();
+        table.primary != [column]
+            && lines.any(|(_, line)| line.column.as_ref() == Some(&table.columns[column].name))
     }
 
     /// Returns the waiting columns without which a copy would not load, or its rows would have no owner.
@@ -381,7 +426,7 @@ impl<'a> Review<'a> {
         }
     }
 
-    fn holds_tenants(&self, table: &Table) -> bool {
+    pub(super) fn holds_tenants(&self, table: &Table) -> bool {
         let asked = self.scope.tenant.as_ref().map(|tenant| &tenant.column);
         let key = self.declared.tenant.as_ref().or(asked);
         let name = key.and_then(|key| key.rsplit_once('.'));
@@ -421,13 +466,27 @@ impl TableDoubt {
         let what = match self {
             Self::NoLine => format!("the map gives the table {name} no owner"),
             Self::New => format!("the table {name} is new, and the map does not name it"),
-            Self::Divided(column) | Self::Assigned(column) => {
-                format!("the table {name} is for everybody, but {column} can now name an owner")
+            Self::Divided(column) => {
+                let line = format!("\"{name}.{column}\" = \"none\"");
+                return divided(name, column, &format!("write {line} under [links]"));
+            }
+            Self::Assigned(label) | Self::Typed(label) => {
+                return divided(name, label, &format!("give {label} its line under [links]"));
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
         };
         Problem::new(what, DRAFT_HINT)
     }
+}
+
+/// `remedy` keeps the table for everybody.
+fn divided(table: &str, column: &str, remedy: &str) -> Problem {
+    Problem::new(
+        format!("the table {table} is for everybody, but {column} can now name an owner"),
+        format!(
+            "if each tenant may still have all rows, {remedy}; otherwise run `souverain plan accept PLAN`, and check its line under [owners]"
+        ),
+    )
 }
 
 impl ColumnDoubt {

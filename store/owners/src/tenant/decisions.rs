@@ -136,6 +136,7 @@ pub fn newly_seen(
         record(&mut found, name, table, is_seen);
     }
 
+    found.mark_common_links(&schema, declared);
     if is_first {
         let all = code::inventory(&schema, declared).into_iter();
         found.code = all.map(|code| (code.name, code.digest)).collect();
@@ -166,7 +167,7 @@ pub(super) fn propose(
     }
 
     let declared = request.map.clone();
-    let model = Model::new(schema, &declared)?;
+    let model = Model::read(input, schema, &declared)?;
     let map = declared.resolve(schema)?;
     // The map serves each tenant, so the schemas of the others count too.
     let scope = Scope::locate(input, schema, &model, &mut map.clone(), request)?;
@@ -190,21 +191,38 @@ pub(super) fn propose(
 
         let doubt = waiting.tables.get(&table.index);
         let is_doubtful = match doubt {
-            Some(TableDoubt::NoLine | TableDoubt::Divided(_)) => true,
+            Some(TableDoubt::NoLine | TableDoubt::Divided(_) | TableDoubt::Assigned(_)) => true,
             Some(TableDoubt::New) => review.is_delicate(table),
             _ => false,
         };
-        let owners = request.map.owners.as_mut();
-        if is_doubtful
-            && map.is_ordinary(table)
-            && owners.and_then(|all| all.remove(&name)).is_some()
-        {
-            section(&mut document, "owners").remove(&name);
-            continue;
+        let is_listed = !map.is_ordinary(table);
+        let is_divided = matches!(doubt, Some(TableDoubt::Divided(_)));
+        let has_own_line =
+            (declared.line(&name)).is_some_and(|line| line.owner != Owner::Everybody);
+        if is_doubtful && is_listed && (has_own_line || is_divided) {
+            added.not_shared.push(name.clone());
+            if has_own_line {
+                continue;
+            }
         }
 
-        // A draft would give such a table to everybody again, if its name is that of a list.
-        let mut stays_behind = is_doubtful || matches!(doubt, Some(TableDoubt::Assigned(_)));
+        // A draft would give an assigned table to everybody again, if its name is that of a list.
+        if is_doubtful
+            && !matches!(doubt, Some(TableDoubt::Assigned(_)))
+            && (!is_listed || is_divided)
+        {
+            let line = request
+                .map
+                .owners
+                .as_mut()
+                .and_then(|all| all.remove(&name));
+            if line.is_some() || is_listed {
+                section(&mut document, "owners").remove(&name);
+                continue;
+            }
+        }
+
+        let mut stays_behind = is_doubtful;
         for (column, own) in table.columns.iter().enumerate() {
             if matches!(
                 review.column_doubt(table, column),
@@ -218,22 +236,20 @@ pub(super) fn propose(
                 added.withhold.push(format!("{name}.{}", own.name));
             }
         }
-        if stays_behind && map.is_ordinary(table) {
+        if stays_behind {
+            added.not_shared.extend(is_listed.then(|| name.clone()));
             let line = OwnerLine::from(Owner::Operator);
             section(&mut document, "owners").insert(&name, line.to_toml().into());
             if let Some(owners) = &mut request.map.owners {
                 owners.insert(name, line);
             }
-        } else if stays_behind {
-            // Only `exclude` outranks `shared`.
-            added.exclude.push(name);
         }
     }
 
     added.withhold.sort();
     added.withhold.dedup();
     all.write(&mut document);
-    append(&mut document, "exclude", &added.exclude);
+    append(&mut document, "not-shared", &added.not_shared);
     append(&mut document, "withhold", &added.withhold);
     request.map.extend(added);
     Ok(document.to_string())
@@ -266,6 +282,7 @@ pub(super) fn conclude(
         }
     }
 
+    all.mark_common_links(schema, &map);
     all.code.clear();
     for code in code::inventory(schema, &map) {
         let digest = earlier.and_then(|seen| seen.code.get(&code.name));

@@ -193,6 +193,13 @@ fn shared_table_waits_if_another_table_gives_its_rows_to_tenants() {
         link("palettes", "tenant_id INT, colour_id INT"),
         link("palettes", "order_id INT, colour_id INT, added DATETIME"),
         link("colour_rights", &format!("{keys}, role TEXT")),
+        link("tenant_colours", "tenant_id INT, clr_id INT"),
+        link(
+            "rights",
+            "tenant_id INT, resource_type TEXT, resource_id INT",
+        ) + "; INSERT INTO rights VALUES (2, 'Colour', 2)",
+        "ALTER TABLE tenants ADD private_colour_id INT; INSERT INTO colours VALUES (2, 'THEIRS')"
+            .to_owned(),
         link(
             "rights",
             &format!("{keys}, role TEXT, UNIQUE (tenant_id, colour_id)"),
@@ -225,6 +232,7 @@ fn shared_table_stays_shared_if_rows_only_use_it_or_its_link_is_decided() {
     for migration in [
         "ALTER TABLE orders ADD colour_id INT REFERENCES colours",
         "CREATE TABLE parcels (tenant_id INT REFERENCES tenants, colour_id INT REFERENCES colours, body TEXT)",
+        "CREATE TABLE lines (order_id INT REFERENCES orders, colour_id INT REFERENCES colours, price INT, PRIMARY KEY (order_id, colour_id))",
         "CREATE TABLE moods (id INTEGER PRIMARY KEY, name TEXT);
             CREATE TABLE colour_moods (colour_id INT REFERENCES colours, mood_id INT REFERENCES moods)",
     ] {
@@ -244,8 +252,98 @@ fn shared_table_stays_shared_if_rows_only_use_it_or_its_link_is_decided() {
     assert_eq!(seen.unwrap().tables["palettes"], ["tenant_id: INT"]);
     assert!(!sample.delivery().0.contains("red"));
 
-    sample.map += "\n[links]\n'palettes.colour_id' = 'colours.id'";
+    sample.map += "\n[links]\n'palettes.colour_id' = 'colors.id'";
+    assert!(!sample.delivery().0.contains("red"));
+    sample.map = sample.map.replace("colors.id", "colours.id");
     assert!(sample.delivery().0.contains("red"));
+}
+
+#[test]
+fn no_row_of_a_divided_table_or_of_its_children_leaves_however_it_was_shared() {
+    let sql = format!(
+        "{SHOP} CREATE TABLE forms (id INTEGER PRIMARY KEY, legacy INT, name TEXT); INSERT INTO forms VALUES (1, NULL, 'plain');
+        CREATE TABLE drafts (form_id INT NOT NULL REFERENCES forms, body TEXT);
+        CREATE TABLE grants (form_id INT REFERENCES forms)"
+    );
+    let rows = "INSERT INTO forms (id, name) VALUES (2, 'THEIRS'); INSERT INTO drafts VALUES (2, 'THEIRS')";
+    let map = format!("{MAP}grants = 'operator'\n");
+    for map in [
+        format!("{map}forms = 'everybody'\ndrafts = 'everybody'\n"),
+        format!("shared = ['forms', 'dr*']\n{map}"),
+    ] {
+        for migration in [
+            "ALTER TABLE forms ADD tenant_id INT; UPDATE forms SET tenant_id = id",
+            "ALTER TABLE forms RENAME legacy TO tenant_id; UPDATE forms SET tenant_id = id",
+            "ALTER TABLE grants ADD tenant_id INT; INSERT INTO grants VALUES (2, 2)",
+            "CREATE TABLE uses (tenant_id INT, form_id INT NOT NULL REFERENCES forms); INSERT INTO uses VALUES (1, 1), (2, 2)",
+        ] {
+            let mut sample =
+                Sample::new(sql.clone(), map.clone()).migrated(&format!("{rows}; {migration}"));
+            let (rows, waiting) = sample.delivery();
+            assert!(
+                waiting.contains("drafts") && !rows.contains("THEIRS"),
+                "{migration}: {waiting} {rows}"
+            );
+
+            sample.accept();
+            let (rows, waiting) = sample.delivery();
+            assert!(
+                waiting.is_empty() && rows.contains("anvil") && !rows.contains("THEIRS"),
+                "{}",
+                sample.map
+            );
+        }
+    }
+
+    // The operator gives the parent to the tenants, and forgets the child.
+    let before = Sample::new(
+        sql,
+        format!("{map}forms = 'everybody'\ndrafts = 'everybody'\n"),
+    );
+    let mut sample = before.migrated(&format!(
+        "{rows}; ALTER TABLE forms ADD tenant_id INT; UPDATE forms SET tenant_id = id"
+    ));
+    sample.map = sample
+        .map
+        .replace("forms = 'everybody'", "forms = { column = 'tenant_id' }");
+    let (rows, waiting) = sample.delivery();
+    assert_eq!((&*waiting, rows.contains("THEIRS")), ("drafts", false));
+}
+
+#[test]
+fn column_that_the_map_calls_no_link_keeps_its_table_shared() {
+    let map = format!("{MAP}[links]\n'colours.added_by' = 'none'\n");
+    let sample = Sample::new(SHOP.into(), map)
+        .migrated("ALTER TABLE colours ADD added_by INT REFERENCES tenants");
+    let (rows, waiting) = sample.delivery();
+    assert_eq!(
+        (&*waiting, rows.contains("red")),
+        ("colours.added_by", true)
+    );
+}
+
+#[test]
+fn draft_takes_no_code_for_the_key_of_a_row() {
+    let sql = "CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO tenants VALUES (1, 'a'), (2, 'b'), (3, 'c');
+        CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users SELECT id, id || '@staff.test' FROM tenants;
+        CREATE TABLE members (tenant_id INT, user_id INT); INSERT INTO members SELECT t.id, u.id FROM tenants t, users u;
+        CREATE TABLE index_status (id INTEGER PRIMARY KEY, tenant_id INT); INSERT INTO index_status SELECT id, id FROM tenants;
+        CREATE TABLE tickets (tenant_id INT, status INT, priority INT, display_id INT);
+        INSERT INTO tickets SELECT tenant_id, tenant_id, user_id, user_id FROM members";
+    let mut sample = Sample::new(sql.into(), String::new());
+    sample.accept();
+    assert!(
+        sample.map.contains("\"members.user_id\" = \"users.id\""),
+        "{}",
+        sample.map
+    );
+    for column in ["status", "priority", "display_id"] {
+        assert!(
+            !sample.map.contains(&format!("\"tickets.{column}\" =")),
+            "{}",
+            sample.map
+        );
+    }
 }
 
 #[test]
