@@ -35,6 +35,20 @@ fn no_part_replaces_the_whole() {
         app.ok(replace);
     }
 
+    app.ok(&format!(
+        "import {whole} --stream orders --into part --format csv"
+    ));
+    app.run("import --input part --into sqlite:app.db --replace --yes")
+        .exited(1, "--allow-loss app");
+    app.ok("export sqlite:app.db --tenant tenant_id=1");
+    app.ok(&format!("import {whole} --into whole/"));
+    app.query(
+        "whole/app.sqlite",
+        "ALTER TABLE orders RENAME tenant_id TO org_id",
+    );
+    app.run("import latest --into whole/ --replace --yes")
+        .exited(1, "--allow-loss app");
+
     app.0.write("data/notes.txt", "good");
     app.0.write("data/wedding.mp4", "the only copy");
     app.ok("export data --exclude *.mp4");

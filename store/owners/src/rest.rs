@@ -27,8 +27,19 @@ pub fn is_in(
     };
 
     let name = scope.split_once('=').map(|(name, _)| name.to_owned());
-    let found = tenants(target, name.as_deref(), progress)?;
-    Ok(!found.is_subset(&tenants(part, name.as_deref(), progress)?))
+    let Some(found) = tenants(target, name.as_deref(), progress)? else {
+        // After a rename of the tenant column, only the size tells.
+        return Ok(count_rows(target, progress)? > count_rows(part, progress)?);
+    };
+    let own = tenants(part, name.as_deref(), progress)?;
+    Ok(!found.is_subset(&own.unwrap_or_default()))
+}
+
+fn count_rows(database: &mut dyn Database, progress: &Progress) -> Result<u64, PrivacyError> {
+    let schema = Schema::read(database.description())?;
+    let mut input = Input::new(Box::new(database), progress);
+    let tables = schema.user_tables();
+    tables.map(|table| input.rows(table, &[], |_| Ok(()))).sum()
 }
 
 fn has_left_out_tables(
@@ -51,29 +62,37 @@ fn has_left_out_tables(
     Ok(false)
 }
 
-/// Returns the values of the tenant column, which has a table in its name or is in several. Without one, returns the schemas.
+/// Returns the values of the tenant column, which has a table in its name or is in several. Without a name, returns the schemas.
+///
+/// Returns `None` if no table has the column.
 fn tenants(
     database: &mut dyn Database,
     name: Option<&str>,
     progress: &Progress,
-) -> Result<BTreeSet<String>, PrivacyError> {
+) -> Result<Option<BTreeSet<String>>, PrivacyError> {
     let schema = Schema::read(database.description())?;
     let Some(name) = name else {
         let tables = schema.user_tables();
-        return Ok(tables.map(|table| namespace(table).to_owned()).collect());
+        return Ok(Some(
+            tables.map(|table| namespace(table).to_owned()).collect(),
+        ));
     };
 
     let mut columns = schema.columns_named(name);
     let tables = schema.user_tables();
     columns.extend(tables.filter_map(|table| Some((table, table.column(name).ok()?))));
+    if columns.is_empty() {
+        return Ok(None);
+    }
 
     let mut input = Input::new(Box::new(database), progress);
     let mut values = BTreeSet::new();
     for (table, column) in columns {
         input.rows(table, &[column], |row| {
-            values.extend(row.value(column)?.map(|value| value.text.into_owned()));
+            let value = row.value(column)?.map(|value| value.text.into_owned());
+            values.insert(value.unwrap_or_default());
             Ok(())
         })?;
     }
-    Ok(values)
+    Ok(Some(values))
 }

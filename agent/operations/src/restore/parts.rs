@@ -1,8 +1,8 @@
 //! Warns about snapshots that contain only a part of a source, and keeps `--replace` from putting them in place of the whole.
 
-use std::{collections::BTreeSet, net::ToSocketAddrs};
+use std::{collections::BTreeSet, ffi::OsStr, net::ToSocketAddrs};
 
-use connectors::{AllEngines, database::locate, open_database};
+use connectors::{AllEngines, database::locate, open_database, with_prefix};
 use snapshot::{
     blocks::Blocks,
     catalog,
@@ -72,8 +72,10 @@ pub(super) fn refuse_part_for_whole(
                 !part.source.selection.without.is_empty() || is_source(session, &target)?;
             can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
         } else {
-            is_source(session, &target)?
-                || has_other_rows(session, blocks, sequence.snapshot, part)?
+            // A database in a directory has only its path.
+            let address = with_prefix(&part.source.engine, &part.target);
+            is_source(session, &address.to_string_lossy())?
+                || has_other_rows(session, blocks, sequence.snapshot, part, &address)?
         };
         if loses_rest {
             let target = location::redact(&target);
@@ -153,9 +155,10 @@ fn has_other_rows(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     part: &PlannedSource<'_>,
+    address: &OsStr,
 ) -> Result<bool, Error> {
     // A damaged database is what `--replace` is for.
-    let (Ok(mut target), Some(stream)) = (open_database(&part.target), part.streams.first()) else {
+    let (Ok(mut target), Some(stream)) = (open_database(address), part.streams.first()) else {
         return Ok(false);
     };
     let progress = &session.progress.uncounted();

@@ -121,11 +121,17 @@ impl Target for FolderTarget {
     }
 
     fn begin(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
+        let mut described = source.clone();
+        if options.partial {
+            // Nothing else would keep the folder from replacing the whole database.
+            described.selection.only.insert("some tables".to_owned());
+        }
+
         let import = self.import.insert(StartedImport {
             source: TableSource::new(source, self.format, options)?,
             files: NewFiles::begin(&self.path, options.existing)?,
             workbook: None,
-            package: Package::new(&self.origin, source, self.format),
+            package: Package::new(&self.origin, &described, self.format),
             is_merge: options.existing == Existing::Merge,
             names: BTreeMap::new(),
         });
