@@ -25,7 +25,7 @@ pub use listing::list_files;
 pub use pattern::{PathPattern, PatternError};
 pub use planned::PlannedSource;
 pub(crate) use search::{PlacedPart, index_parts, placed_parts, tree_order};
-pub use selection::{SelectedFiles, no_match, select_files};
+pub use selection::{SelectedFiles, link_targets, no_match, select_files};
 
 /// A file tree or a table of a snapshot.
 #[derive(Clone, Debug)]

@@ -10,6 +10,7 @@ mod doubts;
 mod earlier;
 mod enclosed;
 mod entry_map;
+mod erased_entries;
 mod erased_files;
 mod former;
 mod forward;

@@ -193,21 +193,21 @@ pub fn no_match(
     ContentsError::NoMatch { pattern, nearest }
 }
 
-/// Adds the files that selected hard links lead to. The path index does not name them, so their headers are read.
-fn add_linked_files(
+/// Returns the paths that the hard links at some places lead to. The path index does not name them, so their headers are read.
+pub fn link_targets(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Item<'_>,
-    found: &mut Found,
+    links: Vec<Range<u64>>,
     progress: &Progress,
-) -> Result<(), ContentsError> {
+) -> Result<HashSet<Vec<u8>>, ContentsError> {
     let links = Found {
-        ranges: found.links.clone(),
+        ranges: links,
         kind: Some(PathKind::HardLink),
         ..Found::default()
     };
     let Some(links) = SelectedFiles::new(tree.stream, links) else {
-        return Ok(());
+        return Ok(HashSet::new());
     };
     let links = links.excerpt();
     let identities = &snapshot.identities;
@@ -226,10 +226,25 @@ fn add_linked_files(
             Ok::<_, io::Error>(targets)
         },
     );
-    let targets = targets.map_err(|cause| ContentsError::Links {
+    targets.map_err(|cause| ContentsError::Links {
         stream: tree.stream.meta.name.clone(),
         cause,
-    })?;
+    })
+}
+
+/// Adds the files that selected hard links lead to.
+fn add_linked_files(
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    tree: &Item<'_>,
+    found: &mut Found,
+    progress: &Progress,
+) -> Result<(), ContentsError> {
+    if found.links.is_empty() {
+        return Ok(());
+    }
+
+    let targets = link_targets(blocks, snapshot, tree, found.links.clone(), progress)?;
     let selected = merged(std::mem::take(&mut found.ranges));
     let is_selected = |start: u64| {
         let next = selected.partition_point(|range| range.end <= start);

@@ -1,0 +1,163 @@
+//! Chooses the entries of a file tree that a restore leaves out.
+
+use std::{collections::BTreeSet, ops::Range};
+
+use protocol::paths::PathKind;
+use snapshot::{
+    blocks::Blocks,
+    contents::{ContentsError, IndexedEntry, Item, link_targets, list_files},
+    erased::ErasedEntries,
+    open::OpenSnapshot,
+    progress::Progress,
+};
+use tables::schema::Schema;
+
+use super::{
+    erased_files::{ErasedFiles, Suspects, still_named},
+    recognise::Rows,
+};
+use crate::failure;
+use owners::{PrivacyError, input::Input};
+
+/// Database of the snapshot, with its patterns of files and the rows that name none after the erasures.
+pub(super) type Naming<'a> = (Input<'a>, Schema, (&'a ErasedFiles, &'a Rows));
+
+/// File tree of a snapshot. The names of its entries begin with that of its source.
+pub(super) struct Tree<'a> {
+    pub(super) blocks: &'a dyn Blocks,
+    pub(super) snapshot: &'a OpenSnapshot,
+    pub(super) item: Item<'a>,
+    pub(super) progress: &'a Progress,
+}
+
+pub(super) struct LeftOut {
+    entries: Vec<(String, IndexedEntry)>,
+    /// Number of erased files that stay, because they hold the content of a hard link that stays.
+    linked: usize,
+}
+
+impl Tree<'_> {
+    pub(super) fn left_out(
+        &self,
+        suspects: &Suspects,
+        databases: &mut [Naming<'_>],
+    ) -> Result<LeftOut, PrivacyError> {
+        let Self {
+            blocks,
+            snapshot,
+            item,
+            progress,
+        } = self;
+        let mut entries = Vec::new();
+        let mut links = Vec::new();
+        list_files(*blocks, snapshot, item, None, progress, |name, found| {
+            let name = String::from_utf8_lossy(name);
+            let name = name.trim_end_matches('/');
+            if suspects.has(name) {
+                entries.push((name.to_owned(), found.clone()));
+            }
+            if found.entry.kind == PathKind::HardLink {
+                links.push(found.range());
+            }
+            Ok(())
+        })
+        .map_err(|cause| self.unreadable(&cause))?;
+
+        let names: Vec<&str> = entries.iter().map(|(name, _)| &**name).collect();
+        let mut named = BTreeSet::new();
+        for (input, schema, erased) in databases.iter_mut().filter(|_| !names.is_empty()) {
+            let found = still_named(input, schema, *erased, &names)?;
+            named.extend(found.into_iter().map(str::to_owned));
+        }
+        spare(&mut entries, &named);
+
+        let linked = self.linked(&entries, links)?;
+        spare(&mut entries, &linked);
+        Ok(LeftOut {
+            entries,
+            linked: linked.len(),
+        })
+    }
+
+    /// Returns the names of those `entries` that one of the other hard links leads to.
+    fn linked(
+        &self,
+        entries: &[(String, IndexedEntry)],
+        mut links: Vec<Range<u64>>,
+    ) -> Result<BTreeSet<String>, PrivacyError> {
+        if entries.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+
+        links.retain(|link| {
+            let erased = entries.binary_search_by_key(&link.start, |(_, found)| found.offset);
+            erased.is_err()
+        });
+        let targets = link_targets(self.blocks, self.snapshot, &self.item, links, self.progress)
+            .map_err(|cause| self.unreadable(&cause))?;
+        let needed = entries
+            .iter()
+            .filter(|(_, found)| targets.contains(&found.entry.path));
+        Ok(needed.map(|(name, _)| name.clone()).collect())
+    }
+
+    fn unreadable(&self, cause: &ContentsError) -> PrivacyError {
+        failure(
+            format!(
+                "cannot list the files of {}: {cause}",
+                self.item.name.trim_end_matches('/')
+            ),
+            "`souverain verify` finds damage",
+        )
+    }
+}
+
+impl LeftOut {
+    /// `is_doubtful` says that only the name of the tree suggests that it is the folder of an erasure.
+    pub(super) fn warnings(&self, is_doubtful: bool) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if is_doubtful && let Some((first, _)) = self.entries.first() {
+            warnings.push(format!(
+                "files that are left out, because an erasure has deleted their paths in a folder of the same name: {}, such as {first}; \
+                 if they are those of others, get them with `--ignore-erasures`",
+                self.count()
+            ));
+        }
+        if self.linked > 0 {
+            warnings.push(format!(
+                "files of erased persons that stay, because those of others are hard links to them: {}; erase the persons again in the copy",
+                self.linked
+            ));
+        }
+        warnings
+    }
+
+    fn count(&self) -> usize {
+        let entries = self.entries.iter();
+        entries
+            .filter(|(_, found)| found.entry.kind != PathKind::Directory)
+            .count()
+    }
+}
+
+impl From<LeftOut> for ErasedEntries {
+    fn from(left_out: LeftOut) -> Self {
+        Self {
+            count: left_out.count() as u64,
+            ranges: left_out
+                .entries
+                .iter()
+                .map(|(_, found)| found.range())
+                .collect(),
+        }
+    }
+}
+
+/// Removes the entries with some names, and the directories above them.
+fn spare(entries: &mut Vec<(String, IndexedEntry)>, names: &BTreeSet<String>) {
+    entries.retain(|(name, _)| {
+        let folder = format!("{name}/");
+        let next = names.range(folder.clone()..).next();
+        !names.contains(name) && !next.is_some_and(|next| next.starts_with(&folder))
+    });
+}
