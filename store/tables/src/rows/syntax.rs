@@ -196,6 +196,9 @@ pub trait SchemaObjects: Sync {
     /// Returns the id of the large object that a line begins.
     fn large_object_id(&self, line: &[u8]) -> Option<u32>;
 
+    /// Returns the next bytes of a large object that a line has.
+    fn large_object_part(&self, line: &[u8]) -> Option<Vec<u8>>;
+
     /// Returns a name without the schema of the engine's own objects.
     fn without_catalog<'a>(&self, name: &'a str) -> &'a str;
 

@@ -54,6 +54,14 @@ impl SchemaObjects for Objects {
         Some(rest.trim_end_matches([')', ';', '\n']).parse().unwrap_or(0))
     }
 
+    fn large_object_part(&self, line: &[u8]) -> Option<Vec<u8>> {
+        let arguments = line.strip_prefix(b"SELECT pg_catalog.lo_put(")?;
+        let literal = arguments.split(|byte| *byte == b'\'').nth(1)?;
+        data_encoding::HEXLOWER
+            .decode(literal.strip_prefix(b"\\x")?)
+            .ok()
+    }
+
     fn without_catalog<'a>(&self, name: &'a str) -> &'a str {
         name.strip_prefix("pg_catalog.").unwrap_or(name)
     }

@@ -1,13 +1,16 @@
 //! Adds the files of a person to the export.
 
 use std::{
-    fs::File,
-    io::{self, Read},
+    collections::{BTreeMap, BTreeSet},
+    io::Read,
     path::{Path, PathBuf},
 };
 
+use tables::rows::memory;
+
 use super::PersonalData;
 use crate::{
+    failure,
     finding::{
         files::{Kind, OwnFile},
         found::Found,
@@ -23,17 +26,24 @@ const DIRECTORY: &str = "files";
 /// A file of the person, with its path in the export.
 pub(super) struct Attachment {
     pub(super) name: PathBuf,
-    file: OwnFile,
+    content: Content,
+}
+
+enum Content {
+    File(OwnFile),
+    LargeObject(Vec<u8>),
 }
 
 impl Attachment {
     /// Returns the content, and its size.
-    pub(super) fn open(&self) -> Result<(io::Take<File>, u64), PrivacyError> {
-        let (file, size) = self
-            .file
-            .open()
-            .map_err(cannot("read", &self.file.path()))?;
-        Ok((file.take(size), size))
+    pub(super) fn open(&self) -> Result<(Box<dyn Read + '_>, u64), PrivacyError> {
+        match &self.content {
+            Content::File(own) => {
+                let (file, size) = own.open().map_err(cannot("read", &own.path()))?;
+                Ok((Box::new(file.take(size)), size))
+            }
+            Content::LargeObject(bytes) => Ok((Box::new(&bytes[..]), bytes.len() as u64)),
+        }
     }
 }
 
@@ -62,9 +72,47 @@ impl PersonalData {
                 ));
             } else if self.attached.insert(path) {
                 let name = self.directory_for(file.root()).join(file.relative());
-                self.attachments.push(Attachment { name, file });
+                let content = Content::File(file);
+                self.attachments.push(Attachment { name, content });
             }
         }
+        Ok(())
+    }
+
+    /// Adds large objects as files, each under the id that the rows show.
+    pub(super) fn add_large_objects(
+        &mut self,
+        search: &mut Search<'_>,
+        database: &str,
+        ids: &BTreeSet<u32>,
+    ) -> Result<(), PrivacyError> {
+        let Some(syntax) = search.schema.syntax.objects().filter(|_| !ids.is_empty()) else {
+            return Ok(());
+        };
+
+        let mut objects = BTreeMap::<u32, Vec<u8>>::new();
+        search.input.database.limit_large_objects(ids);
+        search.input.large_objects(false, |id, line| {
+            if ids.contains(&id) {
+                let part = syntax.large_object_part(line).unwrap_or_default();
+                self.size += part.len() as u64;
+                memory::check(self.size).map_err(|cause| {
+                    failure(
+                        format!("the data of the person is too large: {cause}"),
+                        memory::HINT,
+                    )
+                })?;
+                objects.entry(id).or_default().extend(part);
+            }
+            Ok(())
+        })?;
+
+        let directory = Path::new("large objects").join(database);
+        self.attachments
+            .extend(objects.into_iter().map(|(id, bytes)| Attachment {
+                name: directory.join(id.to_string()),
+                content: Content::LargeObject(bytes),
+            }));
         Ok(())
     }
 

@@ -28,7 +28,13 @@ use crate::{
         tenants::Coverage,
     },
 };
-use owners::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
+use owners::{
+    PrivacyError, Problem,
+    json::Json,
+    large_objects::{add_large_objects, holds_large_object},
+    model::Model,
+    subset::RowSet,
+};
 
 /// Part of a person's data that an export contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -208,6 +214,7 @@ impl PersonalData {
             Model::new(&search.schema, &stored.map)?,
             &search.map.links.references,
         );
+        let mut objects = BTreeSet::new();
         for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
             let Some(rule) = rule else { continue };
             let mut secrets =
@@ -231,6 +238,12 @@ impl PersonalData {
                     self.language = row
                         .value(column)?
                         .and_then(|value| Language::of(&value.text));
+                }
+                for &column in columns
+                    .iter()
+                    .filter(|&&at| holds_large_object(&table.columns[at]))
+                {
+                    add_large_objects(row, column, &mut objects)?;
                 }
                 let value = |&column: &usize| {
                     Ok(secrets
@@ -272,7 +285,7 @@ impl PersonalData {
                 }),
             }
         }
-        Ok(())
+        self.add_large_objects(search, database, &objects)
     }
 
     fn files(&self, language: Language) -> Vec<(String, Vec<u8>)> {
