@@ -2,9 +2,14 @@
 //!
 //! The first line of the file has the id of a node, a space, and its signature in hexadecimal. The list follows.
 
+use std::io;
+
 use data_encoding::HEXLOWER;
 use holders::{
-    copies::{Address, Caller, CopyError, Folder, Settings, StorageError},
+    copies::{
+        Address, Caller, Copier, CopyError, Folder, Records, Settings, StorageError,
+        state::can_hold,
+    },
     holding::PeerHolder,
 };
 use persons::ErasureList;
@@ -40,60 +45,114 @@ pub fn verify(signed: &[u8]) -> Result<(ErasureList, String), DeliveryError> {
     ))
 }
 
-/// Gives the home and a holder the erasures that only the other one has. Does nothing for the holders in IPFS.
-pub fn exchange(caller: Caller<'_>, holder: &Settings) -> Result<(), DeliveryError> {
+/// Returns true if the home has erasures that a holder should have, and has not got.
+pub fn is_behind(home: &Home, holder: &Settings) -> Result<bool, DeliveryError> {
+    if !takes_erasures(home, holder) {
+        return Ok(false);
+    }
+    let own = hash_of_list(home)?;
+    Ok(own.is_some() && own != Records::read(home.path(), &holder.name)?.erasures)
+}
+
+/// Does the same as [`exchange`] for the agent, if the holder is behind.
+pub fn catch_up(caller: Caller<'_>, holder: &Settings) -> Result<(), CopyError> {
+    let send = || {
+        if !is_behind(caller.home, holder)? {
+            return Ok(());
+        }
+        exchange(caller, holder, &Copier::open(caller, holder, || ())?)
+    };
+    send().map_err(|error| match error {
+        DeliveryError::Copy(error) => error,
+        other => CopyError::Io {
+            verb: "read",
+            path: ErasureList::path(caller.home.path()),
+            cause: io::Error::other(other),
+        },
+    })
+}
+
+/// Gives the home and a holder the erasures that only the other one has. The copier keeps other writers away.
+pub fn exchange(
+    caller: Caller<'_>,
+    holder: &Settings,
+    _: &Copier<'_>,
+) -> Result<(), DeliveryError> {
     let home = caller.home;
+    if !takes_erasures(home, holder) {
+        return Ok(());
+    }
+
+    // The list can grow meanwhile, and then the holder is still behind.
+    let mut sent = None;
+    let mut update = |held: Option<Vec<u8>>, is_inherited: bool| {
+        let (list, is_new) = merge(home, held.as_deref(), is_inherited)?;
+        sent = (list.count() > 0).then(|| hash(&list));
+        Ok::<_, DeliveryError>(is_new.then(|| sign(home, &list)))
+    };
     let mut holder = holder.clone();
     // An erasure must not wait for the time of day.
     holder.options.limit = None;
 
-    match holder.address {
-        Address::Peer(peer) => PeerHolder::new(caller, &holder, peer)?
-            .update_erasures(|held| merge(home, held.as_deref(), false)),
-        Address::Directory(_) | Address::Bucket(_) => {
-            let environment = holder.environment(home, caller.environment);
-            let top = Folder::open(
-                &holder.address,
-                &holder.options,
-                environment,
-                caller.progress,
-            )?;
-            let folder = top.join(&holder.folder(home));
-            let is_inherited = holder.options.folder.is_some();
-            if let Some(signed) = merge(home, read(&folder)?.as_deref(), is_inherited)? {
-                folder.put(FILE, signed)?;
-            }
-            Ok(())
+    if let Address::Peer(peer) = holder.address {
+        PeerHolder::new(caller, &holder, peer)?.update_erasures(|held| update(held, false))?;
+    } else {
+        let environment = holder.environment(home, caller.environment);
+        let top = Folder::open(
+            &holder.address,
+            &holder.options,
+            environment,
+            caller.progress,
+        )?;
+        let folder = top.join(&holder.folder(home));
+        if let Some(signed) = update(read(&folder)?, holder.options.folder.is_some())? {
+            folder.put(FILE, signed)?;
         }
-        _ => Ok(()),
     }
+    Ok(Records::update(home.path(), &holder.name, |records| {
+        records.erasures = sent
+    })?)
 }
 
-/// Adds the `held` list to that of the home. Returns the signed result, unless the holder has it already.
+/// Returns false for the holders in IPFS, which keeps nothing that changes, and for the mirrors of a hosted home, which have their own way.
+pub fn takes_erasures(home: &Home, holder: &Settings) -> bool {
+    can_hold(&holder.address) && !tlog::hosted::is_hosted(home.path())
+}
+
+/// Adds the `held` list to that of the home. Returns the result, and true if the holder lacks it.
 ///
 /// With `is_inherited`, the home continues the folder of other nodes, whose lists it must not overwrite.
 fn merge(
     home: &Home,
     held: Option<&[u8]>,
     is_inherited: bool,
-) -> Result<Option<Vec<u8>>, DeliveryError> {
-    let node = home.peer_id().to_string();
+) -> Result<(ErasureList, bool), DeliveryError> {
     let held = held.and_then(|signed| verify(signed).ok());
     let mut all = ErasureList::of_home(home)?.unwrap_or_default();
     if let Some((list, signer)) = &held
-        && (*signer == node || is_inherited)
+        && (is_inherited || *signer == home.peer_id().to_string())
         && *list != all
     {
         all = list.clone().add_to(home)?;
     }
-    if all.count() == 0 || held.is_some_and(|(list, _)| list == all) {
-        return Ok(None);
-    }
 
-    let list = all.encode();
+    let is_new = all.count() > 0 && held.is_none_or(|(list, _)| list != all);
+    Ok((all, is_new))
+}
+
+fn sign(home: &Home, list: &ErasureList) -> Vec<u8> {
+    let list = list.encode();
     let signature = format::sign(home.node_key(), &message(list.as_bytes()));
-    let signed = format!("{node} {}\n{list}", HEXLOWER.encode(&signature));
-    Ok(Some(signed.into_bytes()))
+    format!("{} {}\n{list}", home.peer_id(), HEXLOWER.encode(&signature)).into_bytes()
+}
+
+fn hash_of_list(home: &Home) -> Result<Option<String>, DeliveryError> {
+    let list = ErasureList::of_home(home)?.filter(|list| list.count() > 0);
+    Ok(list.as_ref().map(hash))
+}
+
+fn hash(list: &ErasureList) -> String {
+    blake3::hash(list.encode().as_bytes()).to_string()
 }
 
 fn message(list: &[u8]) -> Vec<u8> {

@@ -366,3 +366,30 @@ fn recovery_from_a_peer_brings_no_erased_person_back() {
         assert_eq!(emails.trim(), "bob@example.org");
     }
 }
+
+#[test]
+fn agent_sends_the_erasures_that_a_peer_has_missed() {
+    let owner = Sandbox::new();
+    let lyon = Friend::of(&owner, "lyon", "1GiB");
+    owner.sqlite(
+        "app.db",
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, 'alice@example.org')",
+    );
+    copy(&owner, &owner.ok(&["export", "sqlite:app.db"]), "lyon");
+    owner.ok(&["subject", "map", "sqlite:app.db"]);
+    let accounts = lyon.home.home().join("held");
+    fs::rename(&accounts, lyon.home.path("away")).expect("renames");
+    owner
+        .run(&["subject", "erase", "users.id=1", "--yes"])
+        .exited(4, "copy test lyon");
+    owner.run(&["status"]).exited(1, "lyon lacks erasures");
+
+    fs::rename(lyon.home.path("away"), accounts).expect("renames");
+    let _agent = RunningAgent::run(&mut owner.command(&AGENT));
+    wait_until("the agent has sent the list", || {
+        (owner.run(&["status"]).code == Some(0)).then_some(())
+    });
+    let recovery = lyon.recovery(&owner).expect("opens");
+    let list = recovery.erasures(&recovery.owners[0], &Progress::default());
+    assert!(list.expect("answers").is_some());
+}

@@ -6,6 +6,7 @@ use std::{
 };
 
 use delivery::{
+    held_erasures,
     mirror::NodeMirror,
     rounds::gossip::{Call, Gossip, Responder, Role},
 };
@@ -216,8 +217,8 @@ impl Daemon {
         };
         tracing::info!(peer = %home.peer_id(), "agent started");
         let periodic = start_periodic((home, session, &environment), scrub)?;
-        let copies =
-            Background::start(home, session, environment, grown).map_err(StartError::Threads)?;
+        let copies = Background::start(home, session, environment, grown, held_erasures::catch_up)
+            .map_err(StartError::Threads)?;
         Ok(Self {
             copies,
             holder_threads,

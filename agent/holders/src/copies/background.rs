@@ -31,6 +31,9 @@ const OFFLINE_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Number of failed copies after which the others wait for the next attempt.
 const FAILURES_MAX: usize = 3;
 
+/// Sends a holder the erasures that it lacks.
+pub type SendErasures = fn(Caller<'_>, &Settings) -> Result<(), CopyError>;
+
 /// Does the work of the holders of an agent. Dropping this stops the threads.
 #[derive(Debug)]
 pub struct Background {
@@ -45,6 +48,7 @@ struct Shared {
     environment: Environment,
     progress: Progress,
     log_size: watch::Receiver<u64>,
+    send_erasures: SendErasures,
 }
 
 /// Thread of one holder.
@@ -74,6 +78,7 @@ impl Background {
         session: [u8; 16],
         environment: Environment,
         log_size: watch::Receiver<u64>,
+        send_erasures: SendErasures,
     ) -> io::Result<Self> {
         let progress = Progress::default();
         let shared = Shared {
@@ -82,6 +87,7 @@ impl Background {
             environment,
             progress: progress.clone(),
             log_size,
+            send_erasures,
         };
         let thread = thread::Builder::new()
             .name("copies".to_owned())
@@ -182,9 +188,7 @@ impl Shared {
     /// Does everything that is due, and returns the first error. Sets `tried` to the snapshots that were wanted.
     fn work(&self, name: &Name, tried: &mut Vec<Cid>) -> Result<(), CopyError> {
         let settings = Settings::find(&self.home, name)?;
-        if !settings.has_credentials(&self.environment)
-            || Due::find(&self.home, &settings)?.is_empty()
-        {
+        if !settings.has_credentials(&self.environment) {
             return Ok(());
         }
         let home = Home::open(&self.home).map_err(tlog::LogError::Key)?;
@@ -195,6 +199,11 @@ impl Shared {
             environment: &self.environment,
             progress: &self.progress,
         };
+        let sent = (self.send_erasures)(caller, &settings);
+        if Due::find(&self.home, &settings)?.is_empty() {
+            return sent;
+        }
+
         let mut copier = Copier::open(caller, &settings, || ())?;
         *tried = copier.due()?.copies;
         Records::update(&self.home, name, |records| {
@@ -232,7 +241,7 @@ impl Shared {
         for warning in copier.take_warnings() {
             tracing::warn!(holder = %name, "{warning}");
         }
-        errors.into_iter().next().map_or(Ok(()), Err)
+        errors.into_iter().next().map_or(sent, Err)
     }
 
     /// Waits for a time, or until something changes and `matters` returns true.

@@ -24,6 +24,9 @@ pub struct Records {
     pub problem: Option<Problem>,
     /// Random time of the next check.
     pub next_check: Option<Timestamp>,
+    /// Hash of the list of erasures that the holder has got last.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub erasures: Option<String>,
 }
 
 /// Copy of one snapshot.

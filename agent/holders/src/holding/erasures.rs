@@ -78,6 +78,10 @@ impl Account {
                 .write(true)
                 .truncate(false)
                 .open(&arriving)?;
+            if file.metadata()?.len() < offset {
+                return Ok(Answer::Refused(Refusal::Malformed));
+            }
+
             // A repeated request replaces its earlier part.
             file.set_len(offset)?;
             file.seek(SeekFrom::End(0))?;

@@ -1,17 +1,22 @@
-//! Keeps the list of erasures equal in a home and at its holders. The mirrors of a hosted home have their own way.
+//! Keeps the list of erasures equal in a home and at its holders.
 
 use delivery::held_erasures;
-use holders::copies::Settings;
+use holders::copies::{Copier, Settings};
 use snapshot::home::Home;
 
+use super::open;
 use crate::{Error, Session};
 
 /// Warns of each holder that cannot be reached.
 pub fn exchange_with_all(session: &Session, home: &Home) -> Result<(), Error> {
-    for holder in Settings::list(home.path())? {
-        if let Err(error) = exchange(session, home, &holder) {
+    let mut holders = Settings::list(home.path())?;
+    holders.retain(|holder| held_erasures::takes_erasures(home, holder));
+    for holder in holders {
+        let sent =
+            open(session, home, &holder).and_then(|copier| exchange(session, &copier, &holder));
+        if let Err(error) = sent {
             let text = format!(
-                "the erasures at {} can differ from those of this home until the next copy, so a recovery can bring a person back: {error}",
+                "a recovery from {0} can bring a person back until `souverain copy test {0}` or the next copy: {error}",
                 holder.name
             );
             session.warn("erasure-not-forwarded", text)?;
@@ -20,9 +25,29 @@ pub fn exchange_with_all(session: &Session, home: &Home) -> Result<(), Error> {
     Ok(())
 }
 
-pub(super) fn exchange(session: &Session, home: &Home, holder: &Settings) -> Result<(), Error> {
-    if tlog::hosted::is_hosted(home.path()) {
-        return Ok(());
+/// Returns the error for the first holder that lacks erasures.
+pub(crate) fn first_behind(home: &Home) -> Result<Option<Error>, Error> {
+    for holder in Settings::list(home.path())? {
+        if held_erasures::is_behind(home, &holder)? {
+            let name = holder.name;
+            let error = Error::failed(format!(
+                "{name} lacks erasures, so a recovery from it can bring a person back"
+            ));
+            return Ok(Some(
+                error.with_hint(format!("`souverain copy test {name}` sends them")),
+            ));
+        }
     }
-    Ok(held_erasures::exchange(session.caller(home), holder)?)
+    Ok(None)
+}
+
+pub(super) fn exchange(
+    session: &Session,
+    copier: &Copier<'_>,
+    holder: &Settings,
+) -> Result<(), Error> {
+    let home = session.open_home()?;
+    held_erasures::exchange(session.caller(&home), holder, copier).map_err(|error| {
+        Error::from(error).within(format!("cannot send the erasures to {}", holder.name))
+    })
 }

@@ -120,6 +120,20 @@ impl Options {
     }
 }
 
+/// Sends the new version of each snapshot to the holders that have the old one, or should have it.
+pub(crate) fn send_successors(
+    session: &Session,
+    home: &Home,
+    changes: &[(Cid, Cid)],
+) -> Result<(), Error> {
+    for_each_holder(session, &Settings::list(home.path())?, |settings| {
+        let records = Records::read(home.path(), &settings.name)?;
+        let mut wanted = changes.iter().filter(|(old, _)| records.get(old).is_some());
+        let mut copier = open(session, home, settings)?;
+        wanted.try_for_each(|(_, new)| send(session, &mut copier, settings, new, &mut |_| Ok(())))
+    })
+}
+
 /// Returns the holders that get every export.
 pub(crate) fn automatic_holders(home: &Home) -> Result<Vec<Settings>, Error> {
     let mut holders = Settings::list(home.path())?;
@@ -244,8 +258,7 @@ fn send(
     let name = &settings.name;
     let copied = copied
         .map_err(|error| Error::from(error).within(format!("cannot copy {root} to {name}")))?;
-    erasures::exchange(session, &session.open_home()?, settings)
-        .map_err(|error| error.within(format!("cannot send the erasures to {name}")))?;
+    erasures::exchange(session, copier, settings)?;
     on_event(Event::Copied(&Copied {
         cid: root.to_string(),
         holder: name.to_string(),

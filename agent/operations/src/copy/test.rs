@@ -4,7 +4,7 @@ use holders::copies::{Copier, Depth, Settings};
 use serde::Serialize;
 use snapshot::{home::Home, name::Name};
 
-use super::{Event, OnEvent, for_each_holder, mirrors, open, send_wanted, test_tenants};
+use super::{Event, OnEvent, erasures, for_each_holder, mirrors, open, send_wanted, test_tenants};
 use crate::{Error, ErrorCode, Session, hosted::Hosted};
 
 /// Holders to check.
@@ -93,6 +93,7 @@ pub(super) fn test_holder(
         session.warn("holder-setup", format!("{name}: {warning}"))?;
     }
     send_wanted(session, &mut copier, settings, on_event)?;
+    erasures::exchange(session, &copier, settings)?;
     drop(copier);
     mirrors::test_if_hosted(session, home, settings)?;
     verdict(name, is_intact)

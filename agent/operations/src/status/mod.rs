@@ -200,6 +200,8 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         None
     };
     let copy_error = copies.report(&listed, &options.plans, on_event)?;
+    let copy_error =
+        copy_error.or_else(|| crate::copy::erasures::first_behind(&home).unwrap_or_else(Some));
     let held_error = if options.plans.is_empty() {
         held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?)
     } else {
