@@ -98,7 +98,10 @@ async function openAll(entries, input) {
       opened.push({ timeMs, source, erasure });
     }
   }
-  return opened;
+
+  // An entry for a former key has a twin for the new one.
+  const twins = new Set(opened.filter(({ erasure }) => !(erasure instanceof ErasureError)).map(({ timeMs, source }) => `${timeMs} ${source}`));
+  return opened.filter(({ timeMs, source, erasure }) => !(erasure instanceof ErasureError && erasure.code === 'undecryptable' && twins.has(`${timeMs} ${source}`)));
 }
 
 /**

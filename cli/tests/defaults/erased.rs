@@ -250,3 +250,67 @@ fn an_erasure_follows_the_files_of_a_plan_into_its_deliveries() {
     app.ok("--home node import old.car --into back");
     assert_eq!(app.files("back/media"), ["photos/b.jpg"]);
 }
+
+#[test]
+fn hard_link_to_an_erased_file_still_restores() {
+    let app = mapped("", "");
+    app.0.write("up/7/terms.pdf", "terms");
+    app.0.write("up/7/scan.pdf", "hers");
+    app.0.write("up/8/scan.pdf", "his");
+    fs::hard_link(app.0.path("up/7/terms.pdf"), app.0.path("up/8/terms.pdf")).expect("links");
+    app.ok("export sqlite:app.db up");
+    app.ok("subject erase users.id=7 --files up/{users.id}/** --yes");
+
+    app.run("import latest --into back").exited(4, "hard links");
+    assert_eq!(
+        app.files("back/up"),
+        ["7/terms.pdf", "8/scan.pdf", "8/terms.pdf"]
+    );
+}
+
+#[test]
+fn holder_that_missed_an_erasure_fails_status_until_it_has_it() {
+    let app = mapped("", "");
+    app.ok("copy add disk ./disk");
+    let root = app.ok("export sqlite:app.db");
+    app.ok(&format!("copy {root} --to disk"));
+    let unplug = |from, to| fs::rename(app.0.path(from), app.0.path(to)).expect("renames");
+    unplug("disk", "away");
+    app.run("subject erase users.id=7 --yes")
+        .exited(4, "copy test disk");
+    unplug("away", "disk");
+
+    app.run("status").exited(1, "disk lacks erasures");
+    app.ok("copy test");
+    app.ok("status");
+    let dump = "--home nobody dump latest users --format csv --from ./disk -i home/identity.txt";
+    assert!(!app.ok(dump).contains("alice"));
+}
+
+#[test]
+fn new_key_opens_the_copies_and_the_erasures() {
+    let app = mapped("", "");
+    app.ok("copy add disk ./disk");
+    app.ok("plan add nightly sqlite:app.db --copy-to disk");
+    app.ok("run nightly");
+    app.ok("subject erase users.id=7 --yes");
+    app.ok("run nightly --accept-smaller");
+
+    let old = app.0.read("home/recipients.txt");
+    let old = old.lines().last().expect("a key");
+    let new = app.stranger("new");
+    app.0.write("home/recipients.txt", &new);
+    app.ok(&format!("recipients add --all {new}"));
+    app.ok(&format!(
+        "recipients remove --all {old} -i new/identity.txt"
+    ));
+
+    let listed = app.ok("--home new list --from ./disk");
+    assert_eq!(listed.lines().count(), 2, "{listed}");
+    for root in app.0.snapshot_cids() {
+        let rows = app.ok(&format!(
+            "--home new dump {root} users --format csv --from ./disk"
+        ));
+        assert!(rows.contains("bob") && !rows.contains("alice"), "{rows}");
+    }
+}

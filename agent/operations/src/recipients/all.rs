@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use network::sharing;
+use persons::ErasureList;
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
     access,
@@ -15,7 +16,7 @@ use store::Store;
 
 use super::{Changed, Event, OnEvent};
 use crate::{
-    Error, Session, forget,
+    Error, Session, copy, forget,
     input::{KeyOptions, SnapshotRef},
     text::snapshots,
 };
@@ -119,11 +120,15 @@ impl Planned<'_> {
             unknown,
             ..
         } = self;
-        let mut old = Vec::new();
+        if self.action == Action::RECIPIENTS_ADD && !outdated.is_empty() {
+            self.open_erasures_to_new_keys()?;
+        }
+
+        let mut replaced = Vec::new();
         // A log entry names each snapshot and its new version.
         for some in outdated.chunks(SUBJECTS_MAX / 2) {
             session.stop_if_interrupted()?;
-            self.change_some(some, &mut old, on_event)?;
+            self.change_some(some, &mut replaced, on_event)?;
         }
         session.note(format!("changed {}", snapshots(outdated.len())));
         if *unknown > 0 {
@@ -132,11 +137,19 @@ impl Planned<'_> {
             snapshots(*unknown)
         ))?;
         }
-        if old.is_empty() {
+        if replaced.is_empty() {
             return Ok(());
         }
+
+        // Forgetting deletes the old copies.
+        copy::send_successors(session, &self.home, &replaced).map_err(|error| {
+            error.with_more_hints("the old versions stay until you repeat this command")
+        })?;
         let options = forget::Options {
-            snapshots: old.into_iter().map(SnapshotRef::Cid).collect(),
+            snapshots: replaced
+                .iter()
+                .map(|(old, _)| SnapshotRef::Cid(*old))
+                .collect(),
             // Each has a new version, and none may stay for a removed recipient.
             all: true,
             ..forget::Options::default()
@@ -146,11 +159,27 @@ impl Planned<'_> {
         })
     }
 
-    /// Changes some snapshots, with one log entry. Adds the old versions to `old`.
+    /// Without this, a new key would open the snapshots, but not the erasures that each restore needs.
+    fn open_erasures_to_new_keys(&self) -> Result<(), Error> {
+        // The log of a hosted home signs its list.
+        if tlog::hosted::is_hosted(self.home.path()) {
+            return Ok(());
+        }
+        let Some(list) = ErasureList::of_home(&self.home)? else {
+            return Ok(());
+        };
+
+        let recipients = self.home.default_recipients()?;
+        let twins = list.encrypted_again(&self.identities, &recipients)?;
+        twins.add_to(&self.home)?;
+        copy::erasures::exchange_with_all(self.session, &self.home)
+    }
+
+    /// Changes some snapshots, with one log entry. Adds each old version with its new one to `replaced`.
     fn change_some(
         &self,
         outdated: &[Outdated],
-        old: &mut Vec<Cid>,
+        replaced: &mut Vec<(Cid, Cid)>,
         on_event: OnEvent<'_>,
     ) -> Result<(), Error> {
         let Self {
@@ -187,7 +216,7 @@ impl Planned<'_> {
             // The root of an erasable snapshot stays the same.
             if new_root != *root {
                 replace(&store, root, &new_root)?;
-                old.push(*root);
+                replaced.push((*root, new_root));
             }
             on_event(Event::Changed(Changed {
                 cid: new_root,

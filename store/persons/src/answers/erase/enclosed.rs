@@ -17,7 +17,6 @@ use super::{
     list::{Entry, ErasureList},
     origin::Origin,
     outcome::{Outcome, Rules},
-    restore::decrypt,
 };
 use crate::{
     failure,
@@ -52,8 +51,8 @@ impl ErasureList {
         let (progress, mut enclosed) = (&progress.uncounted(), Self::default());
         for &source in databases {
             let origin = Origin::of(blocks, snapshot, source);
-            for (entry, time_ms) in self.later_than(snapshot) {
-                let mut erasure = decrypt(entry, snapshot, identities)?;
+            for (entry, time_ms, erasure) in self.open_later(snapshot, identities) {
+                let mut erasure = erasure?;
                 if !origin.is_database_of(entry, &erasure.exports) {
                     continue;
                 }

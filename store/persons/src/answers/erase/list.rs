@@ -79,6 +79,10 @@ impl Entry {
         format!("{:016x}", tag(&self.encrypted))
     }
 
+    pub(super) fn is_for(&self, identities: &Identities) -> bool {
+        identities.decrypt(&self.encrypted).is_ok()
+    }
+
     pub(super) fn decrypt(&self, identities: &Identities) -> Result<Erasure, PrivacyError> {
         let json = identities.decrypt(&self.encrypted).map_err(|cause| {
             failure(
@@ -192,6 +196,29 @@ impl ErasureList {
             let known = self.entries.entry(entry).or_insert(time);
             *known = time.max(*known);
         }
+    }
+
+    /// Returns a twin of each erasure for other recipients. The entries themselves must stay, because requests name them.
+    pub fn encrypted_again(
+        &self,
+        identities: &Identities,
+        recipients: &RecipientSet,
+    ) -> Result<Self, PrivacyError> {
+        let mut twins = Self::default();
+        let mut known = BTreeSet::new();
+        for (entry, &time) in &self.entries {
+            let Ok(json) = identities.decrypt(&entry.encrypted) else {
+                continue;
+            };
+            if known.insert((time, entry.address, tag(&json))) {
+                let twin = Entry {
+                    encrypted: recipients.encrypt(&json)?,
+                    ..*entry
+                };
+                twins.entries.insert(twin, time);
+            }
+        }
+        Ok(twins)
     }
 
     /// Adds this list to that of a home, durably. Returns the result.

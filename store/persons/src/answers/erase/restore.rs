@@ -8,11 +8,11 @@ use std::{
 };
 
 use jiff::Timestamp;
-use protocol::{manifest::SnapshotMeta, paths::PathKind};
+use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks,
-    contents::{ContentsError, Item, list_files},
-    erased::{Changes, ErasedEntries, RowChanges},
+    contents::Item,
+    erased::{Changes, RowChanges},
     keys::Identities,
     open::OpenSnapshot,
     progress::Progress,
@@ -23,13 +23,14 @@ use tables::{
 };
 
 use super::{
-    erased_files::{ErasedFiles, Suspects, still_named},
+    erased_entries::Tree,
+    erased_files::{ErasedFiles, Suspects},
     list::{Entry, Erasure, ErasureList, future_warning},
     origin::{Exports, Origin},
     outcome::{Outcome, Rules},
     recognise::Rows,
 };
-use crate::{failure, finding::person::Person};
+use crate::finding::person::Person;
 use owners::{PrivacyError, input::Input};
 
 /// Persons who were erased with the same rules, so that one search finds them all.
@@ -161,63 +162,16 @@ impl ErasureList {
             if suspects.is_empty() || !restored.trees.contains(&source) {
                 continue;
             }
-            let tree = &snapshot.manifest.sources[source].name;
-            let (mut found, item) = (
-                Vec::new(),
-                Item {
-                    stream,
-                    name: format!("{tree}/"),
-                },
-            );
-            list_files(blocks, snapshot, &item, None, progress, |name, entry| {
-                let path = String::from_utf8_lossy(name)
-                    .trim_end_matches('/')
-                    .to_owned();
-                found.extend(
-                    suspects
-                        .has(&path)
-                        .then(|| (path, entry.range(), entry.entry.kind)),
-                );
-                Ok::<_, ContentsError>(())
-            })
-            .map_err(|cause| {
-                failure(
-                    format!("cannot list the files of {tree}: {cause}"),
-                    "`souverain verify` finds damage",
-                )
-            })?;
-            let paths = Vec::from_iter(found.iter().map(|(path, ..)| &**path));
-            let mut named = BTreeSet::new();
-            for (input, schema, erased) in inputs.iter_mut().filter(|_| !paths.is_empty()) {
-                named.append(&mut still_named(input, schema, *erased, &paths)?);
-            }
-            let stays = |path: &str| {
-                let folder = format!("{path}/");
-                named.contains(path)
-                    || named
-                        .range(&*folder..)
-                        .next()
-                        .is_some_and(|one| one.starts_with(&folder))
+            let name = format!("{}/", snapshot.manifest.sources[source].name);
+            let tree = Tree {
+                blocks,
+                snapshot,
+                item: Item { stream, name },
+                progress,
             };
-            let left_out = Vec::from_iter(found.iter().filter(|(path, ..)| !stays(path)));
-            let count = left_out
-                .iter()
-                .filter(|(.., kind)| *kind != PathKind::Directory)
-                .count();
-            if is_doubtful && let Some((first, ..)) = left_out.first() {
-                warnings.incomplete.push(format!(
-                    "files that are left out, because an erasure has deleted their paths in a folder of the same name: {count}, such as {first}; \
-                     if they are those of others, get them with `--ignore-erasures`"
-                ));
-            }
-            let ranges = left_out.iter().map(|(_, range, _)| range.clone()).collect();
-            changes.files.insert(
-                stream.meta.source,
-                ErasedEntries {
-                    ranges,
-                    count: count as u64,
-                },
-            );
+            let left_out = tree.left_out(&suspects, &mut inputs)?;
+            warnings.incomplete.extend(left_out.warnings(is_doubtful));
+            changes.files.insert(stream.meta.source, left_out.into());
         }
         snapshot.erase(changes);
         Ok(warnings)
@@ -232,6 +186,27 @@ impl ErasureList {
         entries.filter(move |(_, time)| began <= *time)
     }
 
+    /// Decrypts the erasures that are later than a snapshot. Leaves out an entry for a former key if its twin opens.
+    pub(super) fn open_later(
+        &self,
+        snapshot: &OpenSnapshot,
+        identities: &Identities,
+    ) -> Vec<(&Entry, i64, Result<Erasure, PrivacyError>)> {
+        let mut all: Vec<_> = self
+            .later_than(snapshot)
+            .map(|(entry, time)| (entry, time, decrypt(entry, snapshot, identities)))
+            .collect();
+        let opened = all.iter().filter(|(.., erasure)| erasure.is_ok());
+        let opened: BTreeSet<_> = opened
+            .map(|(entry, time, _)| (entry.source, *time))
+            .collect();
+
+        all.retain(|(entry, time, erasure)| {
+            erasure.is_ok() || entry.is_for(identities) || !opened.contains(&(entry.source, *time))
+        });
+        all
+    }
+
     /// Decrypts the erasures that are later than a snapshot. Returns those from the database of a source, and the others.
     fn groups(
         &self,
@@ -241,8 +216,8 @@ impl ErasureList {
         warnings: &mut BTreeSet<String>,
     ) -> Result<[Groups; 2], PrivacyError> {
         let (mut erasures, mut own_times) = (Vec::new(), BTreeSet::new());
-        for (entry, time) in self.later_than(snapshot) {
-            match decrypt(entry, snapshot, identities) {
+        for (entry, time, erasure) in self.open_later(snapshot, identities) {
+            match erasure {
                 Ok(erasure) => {
                     let is_own = origin.is_database_of(entry, &erasure.exports);
                     own_times.extend(is_own.then_some(time));
@@ -315,7 +290,7 @@ fn search(
 }
 
 /// An entry in a CAR file is encrypted to a key of its snapshot.
-pub(super) fn decrypt(
+fn decrypt(
     entry: &Entry,
     snapshot: &OpenSnapshot,
     identities: &Identities,
