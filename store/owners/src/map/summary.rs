@@ -73,8 +73,12 @@ impl Map {
         for (table, columns) in &seen.tables {
             let line = self.line(table);
             let known = before.tables.get(table);
-            if self.not_shared.contains(table) && !earlier.not_shared.contains(table) {
-                decisions.push(format!("no longer share the table {table}"));
+            let is_for_all =
+                |line: Option<&OwnerLine>| line.is_some_and(|line| line.owner == Owner::Everybody);
+            if (self.not_shared.contains(table) && !earlier.not_shared.contains(table))
+                || (is_for_all(earlier.line(table)) && !is_for_all(line))
+            {
+                decisions.push(format!("stop giving each tenant all rows of {table}"));
             }
             if let Some(line) = line.filter(|&line| Some(line) != earlier.line(table)) {
                 decisions.push(format!("set the owner: {table} = {}", line.to_toml()));

@@ -178,6 +178,14 @@ pub(crate) fn is_operators_column(table: &Table, column: usize) -> bool {
     is_judgement(&table.columns[column].name)
 }
 
+/// Returns true for a column such as `updated_by`, whose person does not own the row.
+pub(crate) fn names_editor(column: &str) -> bool {
+    let acts = [
+        "updated", "modified", "changed", "edited", "approved", "reviewed", "deleted",
+    ];
+    has_any(column, &acts) && has_any(column, &["by"])
+}
+
 /// Returns true for the operator's judgement of a tenant. Outside the `central` tables of tenants and persons, most notes are the tenant's.
 pub(crate) fn is_note_on_tenant(table: &Table, column: usize, is_central: bool) -> bool {
     let name = &table.columns[column].name;

@@ -6,10 +6,10 @@ use tables::{schema::Table, values::TypeKind};
 
 use super::{
     columns::ColumnId,
-    waiting::{Review, TableDoubt},
+    waiting::{Review, TableDoubt, Waiting},
 };
 use crate::{
-    map::{Owner, seen},
+    map::{Missing, Owner, OwnerLine, seen},
     model::{names::short_name, purposes},
 };
 
@@ -26,7 +26,9 @@ impl Review<'_> {
         let label = |(at, column): ColumnId| self.schema.tables[at].label(column);
         let assigns = |&(at, column): &ColumnId| {
             let table = &self.schema.tables[at];
-            self.may_assign(table, column, shared) && self.is_new_way(table, column)
+            self.may_assign(table, column, shared)
+                && self.is_new_way(table, column)
+                && !self.is_decided(table, column)
         };
         let assigned = self.referrers(shared).find(assigns).map(label);
         let typed = || {
@@ -50,30 +52,21 @@ impl Review<'_> {
         })
     }
 
-    /// Returns the columns that the operator has neither seen, nor given a line under `[links]` that fits the schema.
+    /// Returns the columns that the operator has not seen, and that can be links.
     fn unseen(&self) -> &BTreeSet<ColumnId> {
         self.unseen.get_or_init(|| {
-            let links = self.declared.link_lines(self.schema);
             let mut unseen = BTreeSet::new();
             for table in self.schema.user_tables() {
                 let known = self.known(table).unwrap_or_default();
                 let known: BTreeSet<&str> = known.iter().map(|one| seen::parts(one).0).collect();
                 for (column, own) in table.columns.iter().enumerate() {
-                    let id = (table.index, column);
-                    let is_linked = || {
-                        links.get(&id).is_some_and(|line| {
-                            let mut keys = line.to.iter();
-                            self.plain.contains(&id)
-                                || keys.all(|key| !self.schema.columns_named(key).is_empty())
-                        })
-                    };
                     // The list lacks the credentials of tables that stay behind.
                     if !own.is_rowid
                         && !known.contains(&*own.name)
-                        && !is_linked()
+                        && !self.plain.contains(&(table.index, column))
                         && self.model.secret(table, column).is_none()
                     {
-                        unseen.insert(id);
+                        unseen.insert((table.index, column));
                     }
                 }
             }
@@ -81,7 +74,24 @@ impl Review<'_> {
         })
     }
 
-    /// Iterates over the columns that refer to a table, or that are unexplained keys of one that is named after it.
+    /// Returns true if the operator has given a column a line under `[links]` that fits the schema.
+    ///
+    /// A draft writes such lines too, but only for columns without a foreign key, and it counts these as seen.
+    fn is_decided(&self, table: &Table, column: usize) -> bool {
+        let id = (table.index, column);
+        let links = self.declared.link_lines(self.schema);
+        let fits = links.get(&id).is_some_and(|line| {
+            self.plain.contains(&id)
+                || line
+                    .to
+                    .iter()
+                    .all(|key| !self.schema.columns_named(key).is_empty())
+        });
+        fits && (self.unseen().contains(&id)
+            || self.references(table, column).any(|one| one.is_constraint))
+    }
+
+    /// Iterates over the columns that refer to a table, and the unexplained keys whose own name or whose table's names it.
     fn referrers(&self, shared: &Table) -> impl Iterator<Item = ColumnId> {
         let first = self.model.first(shared).index;
         let references = self.map.references.iter();
@@ -92,7 +102,8 @@ impl Review<'_> {
         let guessed = guesses.filter(move |one| one.parent == first);
         let unexplained = self.unseen().iter().copied().filter(|&(at, column)| {
             let table = &self.schema.tables[at];
-            is_named_after(table, shared)
+            (is_named_after(short_name(table), shared)
+                || is_named_after(&table.columns[column].name, shared))
                 && purposes::looks_like_key(table, column)
                 && !self.names_tenant(table, column)
                 && self.parents(table, column).is_empty()
@@ -116,9 +127,10 @@ impl Review<'_> {
             key.contains(name) && key.iter().all(|other| other == name || is_owner(other))
         });
 
-        self.has_only_links(table)
+        let is_grant = self.has_only_links(table)
             || is_once_per_owner
-            || is_named_after(table, parent)
+            || is_named_after(short_name(table), parent);
+        (is_grant && !purposes::is_annotation(table))
             || purposes::is_part(parent)
             || purposes::has_any(name, EXCLUSIVE)
     }
@@ -131,6 +143,7 @@ impl Review<'_> {
             && self.has_only_links(table)
             && !purposes::is_annotation(table)
             && !purposes::is_log(table)
+            && !self.is_decided(table, column)
     }
 
     fn has_only_links(&self, table: &Table) -> bool {
@@ -151,8 +164,22 @@ impl Review<'_> {
 
     /// Returns true if a reference is part of a way to an owner, of which the operator has not seen all columns.
     fn is_new_way(&self, table: &Table, reference: usize) -> bool {
+        let start = (table.index, reference);
+        self.reaches_owner(vec![(table.index, self.unseen().contains(&start))], start)
+    }
+
+    /// Returns true if a column of a shared table leads on to an owner, on a way of which the operator has not seen all columns.
+    pub(super) fn leads_to_owner(&self, table: &Table, column: usize, is_new: bool) -> bool {
+        let parents = self.parents(table, column).into_iter();
+        self.reaches_owner(
+            parents.map(|at| (at, is_new)).collect(),
+            (table.index, column),
+        )
+    }
+
+    /// Follows the references but `start` from some tables, each with true if the way to it is new.
+    fn reaches_owner(&self, mut pending: Vec<(usize, bool)>, start: ColumnId) -> bool {
         let is_unseen = |table: &Table, column| self.unseen().contains(&(table.index, column));
-        let mut pending = vec![(table.index, is_unseen(table, reference))];
         let mut visited = BTreeSet::new();
 
         while let Some((at, is_new)) = pending.pop() {
@@ -173,8 +200,7 @@ impl Review<'_> {
                 return true;
             }
 
-            let others =
-                (0..own.columns.len()).filter(|&other| (at, other) != (table.index, reference));
+            let others = (0..own.columns.len()).filter(|&other| (at, other) != start);
             for column in others {
                 let is_new = is_new || is_unseen(own, column);
                 let parents = self.parents(own, column);
@@ -187,13 +213,48 @@ impl Review<'_> {
         false
     }
 
+    /// Returns the line that follows from the column which has divided a table. Its rows without an owner stay for everybody.
+    ///
+    /// Returns `None` if only the values can tell.
+    pub(crate) fn line_after_division(
+        &self,
+        table: &Table,
+        name: &str,
+        waiting: &Waiting,
+    ) -> Option<OwnerLine> {
+        let column = table.column(name).ok()?;
+        let parent = self
+            .references(table, column)
+            .next()
+            .map(|one| one.parents[0].table);
+        let line = OwnerLine {
+            missing: Some(Missing::BuiltIn),
+            ..OwnerLine::default()
+        };
+        if parent.is_some_and(|at| waiting.tables.contains_key(&at) && self.is_shared(at)) {
+            let via = vec![name.to_owned()];
+            return Some(OwnerLine { via, ..line });
+        }
+        // The author of a row need not be its owner.
+        if purposes::ends_with(name, &["by"]) {
+            return Some(Owner::Operator.into());
+        }
+
+        let has_default = table
+            .described(column)
+            .is_some_and(|own| own.default.is_some());
+        let is_plain = !has_default && !table.columns[column].domain.is_required;
+        let column = (is_plain && self.names_tenant(table, column)).then(|| name.to_owned());
+        column.is_some().then_some(OwnerLine { column, ..line })
+    }
+
     fn has_owners_as_rows(&self, table: usize) -> bool {
         self.holds_tenants(&self.schema.tables[table])
             || self.lines[table].is_some_and(|(_, line)| line.owner == Owner::Person)
     }
 }
 
-fn is_named_after(table: &Table, other: &Table) -> bool {
-    let noun = purposes::stems(short_name(other)).pop();
-    noun.is_some_and(|noun| purposes::stems(short_name(table)).contains(&noun))
+fn is_named_after(name: &str, table: &Table) -> bool {
+    let noun = purposes::stems(short_name(table)).pop();
+    noun.is_some_and(|noun| purposes::stems(name).contains(&noun))
 }

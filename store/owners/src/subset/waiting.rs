@@ -310,20 +310,20 @@ impl<'a> Review<'a> {
         let is_way = |&column: &usize| {
             let mut ways = self.references(table, column);
             let own = &table.columns[column].name;
-            if self.plain.contains(&(table.index, column)) {
+            if self.plain.contains(&(table.index, column)) || purposes::names_editor(own) {
                 return false;
             }
             if let Some(entry) = known.iter().find(|entry| seen::parts(entry).0 == own) {
                 let was_common = seen::leads_to_everybody(entry);
-                return ways.any(|way| {
+                let has_changed = ways.any(|way| {
                     (was_common || (way.is_constraint && seen::lacks_parent(entry)))
                         && !self.is_shared(way.parents[0].table)
                 });
+                return has_changed || self.leads_to_owner(table, column, false);
             }
 
-            let parents = self.parents(table, column);
-            parents.iter().any(|&parent| !self.is_shared(parent))
-                || self.names_owner(table, column, &parents)
+            self.leads_to_owner(table, column, true)
+                || self.names_owner(table, column, &self.parents(table, column))
         };
         let column = (0..table.columns.len()).find(is_way)?;
         Some(table.columns[column].name.clone())
@@ -342,7 +342,11 @@ impl<'a> Review<'a> {
         }
 
         let mut shared = self.schema.user_tables().filter(|table| {
-            self.is_shared(table.index) && !waiting.tables.contains_key(&table.index)
+            self.is_shared(table.index)
+                && matches!(
+                    waiting.tables.get(&table.index),
+                    None | Some(TableDoubt::New)
+                )
         });
         shared.find_map(|table| {
             let column = (0..table.columns.len()).find(|&column| {
@@ -409,7 +413,11 @@ impl<'a> Review<'a> {
             .collect()
     }
 
-    fn references(&self, table: &Table, column: usize) -> impl Iterator<Item = &Reference> {
+    pub(super) fn references(
+        &self,
+        table: &Table,
+        column: usize,
+    ) -> impl Iterator<Item = &Reference> {
         let own = self.by_child[table.index].iter();
         own.map(|&index| &self.map.references[index])
             .filter(move |one| one.child.columns.contains(&column))

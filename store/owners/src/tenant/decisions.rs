@@ -24,7 +24,7 @@ use crate::{
     model::{Model, TableKind, purposes},
     subset::{
         Request, Scope, translation,
-        waiting::{ColumnDoubt, Review, TableDoubt},
+        waiting::{ColumnDoubt, Review, TableDoubt, Waiting},
         withheld::fixed_columns,
     },
 };
@@ -189,59 +189,38 @@ pub(super) fn propose(
             continue;
         }
 
-        let doubt = waiting.tables.get(&table.index);
-        let is_doubtful = match doubt {
-            Some(TableDoubt::NoLine | TableDoubt::Divided(_) | TableDoubt::Assigned(_)) => true,
-            Some(TableDoubt::New) => review.is_delicate(table),
-            _ => false,
-        };
         let is_listed = !map.is_ordinary(table);
-        let is_divided = matches!(doubt, Some(TableDoubt::Divided(_)));
-        let has_own_line =
-            (declared.line(&name)).is_some_and(|line| line.owner != Owner::Everybody);
-        if is_doubtful && is_listed && (has_own_line || is_divided) {
-            added.not_shared.push(name.clone());
-            if has_own_line {
-                continue;
-            }
-        }
-
-        // A draft would give an assigned table to everybody again, if its name is that of a list.
-        if is_doubtful
-            && !matches!(doubt, Some(TableDoubt::Assigned(_)))
-            && (!is_listed || is_divided)
-        {
-            let line = request
-                .map
-                .owners
-                .as_mut()
-                .and_then(|all| all.remove(&name));
-            if line.is_some() || is_listed {
-                section(&mut document, "owners").remove(&name);
-                continue;
-            }
-        }
-
-        let mut stays_behind = is_doubtful;
+        let mut change = Change::of(&review, &waiting, table, declared.line(&name), is_listed);
         for (column, own) in table.columns.iter().enumerate() {
-            if matches!(
-                review.column_doubt(table, column),
-                None | Some(ColumnDoubt::New)
-            ) {
+            if matches!(change, Some(Change::Draft))
+                || matches!(
+                    review.column_doubt(table, column),
+                    None | Some(ColumnDoubt::New)
+                )
+            {
                 continue;
             }
-            if keys.contains(&(table.index, column)) {
-                stays_behind |= table.primary.contains(&column);
-            } else {
+            if !keys.contains(&(table.index, column)) {
                 added.withhold.push(format!("{name}.{}", own.name));
+            } else if table.primary.contains(&column) {
+                change = Some(Change::withhold());
             }
         }
-        if stays_behind {
-            added.not_shared.extend(is_listed.then(|| name.clone()));
-            let line = OwnerLine::from(Owner::Operator);
-            section(&mut document, "owners").insert(&name, line.to_toml().into());
-            if let Some(owners) = &mut request.map.owners {
-                owners.insert(name, line);
+
+        let Some(change) = change else { continue };
+        added.not_shared.extend(is_listed.then(|| name.clone()));
+        let mut without_owners = BTreeMap::new();
+        let owners = request.map.owners.as_mut().unwrap_or(&mut without_owners);
+        match change {
+            Change::Draft => {
+                section(&mut document, "owners").remove(&name);
+                owners.remove(&name);
+            }
+            Change::Line(line) => {
+                if declared.line(&name) != Some(&line) {
+                    section(&mut document, "owners").insert(&name, line.to_toml().into());
+                }
+                owners.insert(name, *line);
             }
         }
     }
@@ -253,6 +232,44 @@ pub(super) fn propose(
     append(&mut document, "withhold", &added.withhold);
     request.map.extend(added);
     Ok(document.to_string())
+}
+
+/// Proposal for a table whose line has lost its meaning.
+enum Change {
+    /// The draft decides anew.
+    Draft,
+    Line(Box<OwnerLine>),
+}
+
+impl Change {
+    /// `line` is that with the name of the table. `is_listed` says that `shared` or `framework` selects the table.
+    fn of(
+        review: &Review<'_>,
+        waiting: &Waiting,
+        table: &Table,
+        line: Option<&OwnerLine>,
+        is_listed: bool,
+    ) -> Option<Self> {
+        let doubt = waiting.tables.get(&table.index)?;
+        let own = line.filter(|line| is_listed && line.owner != Owner::Everybody);
+        let change = match doubt {
+            TableDoubt::Typed(_) | TableDoubt::Needs(_) => return None,
+            TableDoubt::New if !review.is_delicate(table) => return None,
+            TableDoubt::Divided(column) => {
+                let line = review.line_after_division(table, column, waiting);
+                line.map_or(Self::Draft, |line| Self::Line(Box::new(line)))
+            }
+            // A draft would give the table to everybody again, if its name is that of a list.
+            TableDoubt::Assigned(_) => Self::withhold(),
+            _ if line.is_some() && !is_listed => Self::Draft,
+            TableDoubt::NoLine | TableDoubt::New => Self::withhold(),
+        };
+        Some(own.map_or(change, |line| Self::Line(Box::new(line.clone()))))
+    }
+
+    fn withhold() -> Self {
+        Self::Line(Box::new(Owner::Operator.into()))
+    }
 }
 
 /// Withholds the doubtful code that is new or has changed, and counts all code as seen. `earlier` is the list before the draft.

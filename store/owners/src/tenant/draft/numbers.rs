@@ -293,6 +293,12 @@ impl<'a> Drafter<'a> {
         let words = stems.iter().cloned().chain([stems.concat(), own.concat()]);
         for target in targets.near(words, telling, faults) {
             let is_self = target.table.index == table.index;
+            // Each row would only refer to itself.
+            if is_self
+                && self.edges.values.of(id) == self.edges.values.of((id.0, target.key.columns[0]))
+            {
+                continue;
+            }
             let is_sibling = target.stems.len() > stems.len()
                 && target.stems.ends_with(&stems)
                 && own.starts_with(&target.stems[..target.stems.len() - stems.len()]);

@@ -233,11 +233,14 @@ fn shared_table_stays_shared_if_rows_only_use_it_or_its_link_is_decided() {
         "ALTER TABLE orders ADD colour_id INT REFERENCES colours",
         "CREATE TABLE parcels (tenant_id INT REFERENCES tenants, colour_id INT REFERENCES colours, body TEXT)",
         "CREATE TABLE lines (order_id INT REFERENCES orders, colour_id INT REFERENCES colours, price INT, PRIMARY KEY (order_id, colour_id))",
+        "ALTER TABLE colours ADD updated_by INT REFERENCES tenants",
+        "CREATE TABLE makers (id INTEGER PRIMARY KEY); ALTER TABLE colours ADD maker_id INT REFERENCES makers",
+        "CREATE TABLE favourites (tenant_id INT REFERENCES tenants, colour_id INT REFERENCES colours)",
         "CREATE TABLE moods (id INTEGER PRIMARY KEY, name TEXT);
             CREATE TABLE colour_moods (colour_id INT REFERENCES colours, mood_id INT REFERENCES moods)",
     ] {
         let (rows, waiting) = shop.migrated(migration).delivery();
-        assert!(rows.contains("red") && !waiting.contains("colours"), "{migration}: {waiting}");
+        assert!(rows.contains("red") && waiting.split(' ').all(|name| name != "colours"), "{migration}: {waiting}");
     }
 
     let mut sample = shop.migrated("CREATE TABLE palettes (tenant_id INT, colour_id INT)");
@@ -273,6 +276,8 @@ fn no_row_of_a_divided_table_or_of_its_children_leaves_however_it_was_shared() {
     ] {
         for migration in [
             "ALTER TABLE forms ADD tenant_id INT; UPDATE forms SET tenant_id = id",
+            "ALTER TABLE forms ADD tenant_id INT; UPDATE forms SET tenant_id = 2 WHERE id = 2;
+                CREATE TABLE drawings (form_id INT REFERENCES forms, body TEXT); INSERT INTO drawings VALUES (2, 'THEIRS')",
             "ALTER TABLE forms RENAME legacy TO tenant_id; UPDATE forms SET tenant_id = id",
             "ALTER TABLE grants ADD tenant_id INT; INSERT INTO grants VALUES (2, 2)",
             "CREATE TABLE uses (tenant_id INT, form_id INT NOT NULL REFERENCES forms); INSERT INTO uses VALUES (1, 1), (2, 2)",
@@ -294,6 +299,16 @@ fn no_row_of_a_divided_table_or_of_its_children_leaves_however_it_was_shared() {
             );
         }
     }
+
+    let mut sample = Sample::new(sql.clone(), format!("shared = ['forms', 'drafts']\n{map}"))
+        .migrated("ALTER TABLE forms ADD tenant_id INT; INSERT INTO drafts VALUES (1, 'common')");
+    sample.accept();
+    let (delivered, _) = sample.delivery();
+    assert!(
+        delivered.contains("plain") && delivered.contains("common"),
+        "{}",
+        sample.map
+    );
 
     // The operator gives the parent to the tenants, and forgets the child.
     let before = Sample::new(
@@ -339,7 +354,7 @@ fn draft_takes_no_code_for_the_key_of_a_row() {
     );
     for column in ["status", "priority", "display_id"] {
         assert!(
-            !sample.map.contains(&format!("\"tickets.{column}\" =")),
+            !sample.map.contains(&format!("\n\"tickets.{column}\" =")),
             "{}",
             sample.map
         );
