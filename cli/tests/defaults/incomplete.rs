@@ -15,6 +15,27 @@ fn an_erasure_that_leaves_data_gives_4_also_in_a_dry_run() {
     }
 }
 
+#[test]
+fn placeholders_in_a_delivery_are_no_gap_of_a_put_back() {
+    let app = App::new(
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1);
+        CREATE TABLE depots (id INTEGER PRIMARY KEY, town TEXT NOT NULL); INSERT INTO depots VALUES (1, 'Lyon');
+        CREATE TABLE orders (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, depot_id INT NOT NULL REFERENCES depots);
+        INSERT INTO orders VALUES (1, 1, 1)",
+    );
+    app.0.write(
+        "map.toml",
+        "tenant = 'tenants.id'\n[owners]\ntenants = { column = 'id' }\norders = { column = 'tenant_id' }\ndepots = 'operator'",
+    );
+    let tenant = "--tenant tenants.id=1 --map map.toml";
+    let root = app.ok(&format!("export sqlite:app.db {tenant}"));
+    app.sql("DELETE FROM orders");
+    app.ok(&format!(
+        "import {root} --into sqlite:app.db {tenant} --put-back"
+    ));
+    assert_eq!(app.sql("SELECT count(*) FROM orders"), "1");
+}
+
 fn server(plan: &str) -> App {
     let app =
         App::new("CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)");

@@ -70,11 +70,13 @@ impl Plan<'_> {
         let found = find(self.database, (group, &group.key), &keys, false)?;
         let mut found = HashMap::<usize, Record>::from_iter(found);
         let is_delivery = wanted.origin == Origin::Delivery;
+        let hidden = wanted.columns_with_placeholders(group);
         let differs = |then: &Record, now: &Record| {
             let mut pairs = fields(then).zip(fields(now)).enumerate();
             pairs.any(|(column, (old, new))| {
                 let may_be_blank = || {
-                    layout.may_be_blank(at, column, then, now)
+                    hidden.contains(&column)
+                        || layout.may_be_blank(at, column, then, now)
                         || layout.value(then, column).is_none()
                 };
                 old != new && !(is_delivery && may_be_blank())
