@@ -49,6 +49,16 @@ fn no_part_replaces_the_whole() {
     app.run("import latest --into whole/ --replace --yes")
         .exited(1, "--allow-loss app");
 
+    app.ok(&format!("import {whole} --into all --format csv"));
+    app.ok("export sqlite:whole/app.sqlite");
+    app.ok("export sqlite:app.db --tenant tenant_id=1");
+    for folder in ["all", "whole"] {
+        app.run(&format!(
+            "import latest --into {folder} --format csv --replace --yes"
+        ))
+        .exited(1, "--allow-loss app");
+    }
+
     app.0.write("data/notes.txt", "good");
     app.0.write("data/wedding.mp4", "the only copy");
     app.ok("export data --exclude *.mp4");
@@ -57,6 +67,25 @@ fn no_part_replaces_the_whole() {
     assert_eq!(app.files("data"), ["notes.txt", "wedding.mp4"]);
     app.ok("import latest --into data --replace --yes --allow-loss data");
     assert_eq!(app.files("data"), ["notes.txt"]);
+}
+
+#[test]
+fn copy_of_a_tenant_follows_a_deleted_file() {
+    let app = App::new(ORDERS);
+    for path in ["up/1/a", "up/1/b", "up/2/c"] {
+        app.0.write(path, path);
+    }
+    let refresh = || {
+        app.ok("export sqlite:app.db --tenant tenants.id=1 --files up/{id}/**");
+        app.ok("import latest --into copy --replace --yes");
+    };
+    refresh();
+    std::fs::remove_file(app.0.path("up/1/b")).expect("removes");
+    refresh();
+    assert_eq!(app.files("copy/up"), ["1/a"]);
+
+    app.run("import latest --source up --into up --replace --yes")
+        .exited(1, "--allow-loss up");
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Warns about snapshots that contain only a part of a source, and keeps `--replace` from putting them in place of the whole.
 
-use std::{collections::BTreeSet, ffi::OsStr, net::ToSocketAddrs};
+use std::{collections::BTreeSet, ffi::OsStr, net::ToSocketAddrs, path::Path};
 
-use connectors::{AllEngines, database::locate, open_database, with_prefix};
+use connectors::{AllEngines, database::locate, open_database, plain, with_prefix};
+use protocol::selection::Selection;
 use snapshot::{
     blocks::Blocks,
     catalog,
@@ -21,13 +22,13 @@ use crate::{Error, Session, export::describe, omissions, plans_file, text::Print
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
 pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) -> Result<(), Error> {
-    let is_subscriber = (session.home()).is_ok_and(|home| delivery::subscription::has_any(&home));
+    let is_subscriber = is_subscriber(session);
     for source in planned.iter().map(|part| part.source) {
         if let Some(rules) = describe(&source.selection) {
             let (name, rules) = (Printable(&source.name), Printable(&rules));
             let text = format!("the snapshot contains only a part of {name}: {rules}");
             // A subscriber expects only the share of its tenant.
-            match (source.selection.only.iter()).any(|rule| rule.starts_with("tenant ")) {
+            match is_of_tenant(&source.selection) {
                 true if is_subscriber => session.note(text),
                 _ => session.warn("partial-source", text)?,
             }
@@ -58,7 +59,11 @@ pub(super) fn refuse_part_for_whole(
 ) -> Result<(), Error> {
     for part in &sequence.sources {
         let name = &part.source.name;
-        let Some(rules) = describe(&part.source.selection) else {
+        let selection = &part.source.selection;
+        // A database keeps the tables that are not selected, but a folder does not.
+        let some_files =
+            (part.partial && part.format.is_some()).then(|| "only some tables".to_owned());
+        let Some(rules) = describe(selection).or(some_files) else {
             continue;
         };
         if deletions.is_empty() || allowed.contains(name) {
@@ -66,10 +71,14 @@ pub(super) fn refuse_part_for_whole(
         }
 
         let target = part.target.to_string_lossy();
-        let loses_rest = if part.placement().is_tree {
-            // Another copy of a tenant's files has nothing that the export left out.
+        let loses_rest = if part.format.is_some() {
+            is_source(session, &target)? || plain::has_whole_source(Path::new(&part.target))
+        } else if part.placement().is_tree {
+            // The files in a tenant's home, or beside its earlier database, are an earlier copy. That database has its own check.
+            let has_database = deletions.iter().any(|one| !one.objects.is_empty());
+            let is_own_copy = is_of_tenant(selection) && (has_database || is_subscriber(session));
             let can_have_rest =
-                !part.source.selection.without.is_empty() || is_source(session, &target)?;
+                (!selection.without.is_empty() && !is_own_copy) || is_source(session, &target)?;
             can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
         } else {
             // A database in a directory has only its path.
@@ -89,6 +98,17 @@ pub(super) fn refuse_part_for_whole(
         }
     }
     Ok(())
+}
+
+fn is_subscriber(session: &Session) -> bool {
+    (session.home()).is_ok_and(|home| delivery::subscription::has_any(&home))
+}
+
+fn is_of_tenant(selection: &Selection) -> bool {
+    selection
+        .only
+        .iter()
+        .any(|rule| rule.starts_with("tenant "))
 }
 
 /// Returns true if this home exports the database or the directory, or a part of it.
@@ -115,9 +135,16 @@ fn is_source(session: &Session, target: &str) -> Result<bool, Error> {
     )?);
 
     // The identity of a part continues that of its source.
+    let directory = wanted.strip_prefix(b"tree\0");
     let is_wanted = |known: &Vec<u8>| {
         let rest = known.strip_prefix(&wanted[..]);
-        matches!(rest, Some([] | [0, ..])) || is_other_spelling(known, &wanted).unwrap_or(false)
+        let path = known.split(|byte| *byte == 0).nth(1).map(names::path);
+        let is_inside = directory
+            .zip(path)
+            .is_some_and(|(directory, path)| path.starts_with(names::path(directory)));
+        is_inside
+            || matches!(rest, Some([] | [0, ..]))
+            || is_other_spelling(known, &wanted).unwrap_or(false)
     };
     Ok(known.iter().any(is_wanted))
 }

@@ -23,5 +23,6 @@ mod workbook;
 pub use self::parquet::ParquetReader;
 pub use folder::{FolderTarget, only_table};
 pub use generated::{GeneratedColumns, SCHEMA_SIZE_MAX};
+pub use package::has_whole_source;
 pub use table::TableTarget;
 pub use workbook::Workbook;

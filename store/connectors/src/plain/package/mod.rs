@@ -66,6 +66,26 @@ pub(super) struct Table {
     pub(super) ignores_case: bool,
 }
 
+/// Returns true if this program has written all tables of a whole source to a folder.
+#[must_use]
+pub fn has_whole_source(folder: &Path) -> bool {
+    read_earlier(folder).is_some_and(|package| {
+        let source = package[OWN].get("source");
+        source.is_some_and(|source| source.get("selection").is_none())
+    })
+}
+
+fn read_earlier(folder: &Path) -> Option<Value> {
+    let path = folder.join(PACKAGE);
+    fs::symlink_metadata(&path)
+        .ok()
+        .filter(fs::Metadata::is_file)?;
+    let mut text = Vec::new();
+    let mut file = fs::File::open(path).ok()?.take(EARLIER_SIZE_MAX);
+    file.read_to_end(&mut text).ok()?;
+    serde_json::from_slice(&text).ok()
+}
+
 impl Package {
     pub(super) fn new(origin: &SnapshotMeta, source: &SourceMeta, format: TableFormat) -> Self {
         Self {
@@ -194,17 +214,10 @@ impl Package {
 
     /// Returns the resources of the package that this program has written to a folder, as far as their files exist.
     fn earlier_resources(&self, folder: &Path) -> Option<Vec<Value>> {
-        let path = folder.join(PACKAGE);
-        fs::symlink_metadata(&path)
-            .ok()
-            .filter(fs::Metadata::is_file)?;
-        let mut text = Vec::new();
-        let mut file = fs::File::open(path).ok()?.take(EARLIER_SIZE_MAX);
-        file.read_to_end(&mut text).ok()?;
-        let mut package: Value = serde_json::from_slice(&text).ok()?;
+        let mut package = read_earlier(folder)?;
         let own = package.get(OWN)?;
-        let is_same = |member: &&str| own[*member] == self.origin[*member];
-        let has_same_origin = ["version", "session", "source"].iter().all(is_same);
+        let is_same = |member: &&str| own.pointer(member) == self.origin.pointer(member);
+        let has_same_origin = ["/version", "/session", "/source/name"].iter().all(is_same);
         let mut resources = std::mem::take(package.get_mut("resources")?.as_array_mut()?);
         resources.retain_mut(|resource| {
             // An import must not take the table of another snapshot for a part of this one: erasures would miss it.
