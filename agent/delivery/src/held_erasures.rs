@@ -45,13 +45,24 @@ pub fn verify(signed: &[u8]) -> Result<(ErasureList, String), DeliveryError> {
     ))
 }
 
-/// Returns true if the home has erasures that a holder should have, and has not got.
+/// Returns true if a holder has copies, and lacks erasures of the home.
 pub fn is_behind(home: &Home, holder: &Settings) -> Result<bool, DeliveryError> {
     if !takes_erasures(home, holder) {
         return Ok(false);
     }
+    let records = Records::read(home.path(), &holder.name)?;
+    if records.copies().all(|(_, copy)| copy.since.is_none()) {
+        return Ok(false);
+    }
     let own = hash_of_list(home)?;
-    Ok(own.is_some() && own != Records::read(home.path(), &holder.name)?.erasures)
+    Ok(own.is_some() && own != records.erasures)
+}
+
+/// Records that a holder has the list of a new home, which got it from there.
+pub fn note_recovered(home: &Home, holder: &Settings, list: &ErasureList) -> Result<(), CopyError> {
+    Records::update(home.path(), &holder.name, |records| {
+        records.erasures = Some(hash(list))
+    })
 }
 
 /// Does the same as [`exchange`] for the agent, if the holder is behind.
@@ -115,7 +126,7 @@ pub fn exchange(
 }
 
 /// Returns false for the holders in IPFS, which keeps nothing that changes, and for the mirrors of a hosted home, which have their own way.
-pub fn takes_erasures(home: &Home, holder: &Settings) -> bool {
+fn takes_erasures(home: &Home, holder: &Settings) -> bool {
     can_hold(&holder.address) && !tlog::hosted::is_hosted(home.path())
 }
 

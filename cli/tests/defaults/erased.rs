@@ -163,7 +163,7 @@ fn a_recovery_from_a_holder_knows_the_erasures() {
     app.ok("--home second subject map sqlite:app.db");
     app.ok("--home second subject erase bob@example.org --yes");
     app.run(&format!("--home third {from} --into sqlite:last.db"))
-        .exited(4, "your recovered home");
+        .exited(4, "no home of yours");
     assert_eq!(app.query("last.db", "SELECT count(*) FROM users"), "0");
 }
 
@@ -285,6 +285,11 @@ fn holder_that_missed_an_erasure_fails_status_until_it_has_it() {
     app.ok("status");
     let dump = "--home nobody dump latest users --format csv --from ./disk -i home/identity.txt";
     assert!(!app.ok(dump).contains("alice"));
+
+    app.ok("copy add empty ./empty");
+    app.ok("status");
+    app.ok("--home heir recover --new-home --from ./disk -i home/identity.txt");
+    app.ok("--home heir status");
 }
 
 #[test]

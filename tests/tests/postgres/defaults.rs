@@ -19,15 +19,12 @@ fn large_objects_of_an_erased_person_leave_the_source_and_restores() {
     SERVER.psql(&source, "UPDATE users SET later = 104 WHERE id = 7");
     sandbox.ok(&["subject", "map", &source]);
     sandbox.ok(&["subject", "export", "alice@example.org", "-o", "hers"]);
-    let objects = souverain_tests::program::tree(&sandbox.path("hers/large objects"));
-    let names = objects
-        .keys()
-        .filter_map(|path| path.file_name()?.to_str()?.parse().ok());
-    assert_eq!(names.collect::<Vec<u32>>(), [101, 102, 104]);
-    assert_eq!(
-        sandbox.read("hers/large objects/erased_objects/104"),
-        "her upload"
-    );
+    let folder = sandbox.path("hers/large objects");
+    let paths = souverain_tests::program::tree(&folder).into_keys();
+    let objects: Vec<String> = paths
+        .filter_map(|path| std::fs::read_to_string(folder.join(path)).ok())
+        .collect();
+    assert_eq!(objects, ["hers", "shared", "her upload"]);
 
     sandbox.ok(&["subject", "erase", "alice@example.org", "--yes"]);
     import_latest(&sandbox, &target, &[]).succeeded();

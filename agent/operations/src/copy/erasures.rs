@@ -7,11 +7,12 @@ use snapshot::home::Home;
 use super::open;
 use crate::{Error, Session};
 
-/// Warns of each holder that cannot be reached.
+/// Sends the erasures to each holder that lacks some, and warns if it cannot.
 pub fn exchange_with_all(session: &Session, home: &Home) -> Result<(), Error> {
-    let mut holders = Settings::list(home.path())?;
-    holders.retain(|holder| held_erasures::takes_erasures(home, holder));
-    for holder in holders {
+    for holder in Settings::list(home.path())? {
+        if !held_erasures::is_behind(home, &holder)? {
+            continue;
+        }
         let sent =
             open(session, home, &holder).and_then(|copier| exchange(session, &copier, &holder));
         if let Err(error) = sent {

@@ -126,11 +126,11 @@ pub(crate) fn send_successors(
     home: &Home,
     changes: &[(Cid, Cid)],
 ) -> Result<(), Error> {
+    // If a holder fails, it then still lacks all of them, and `status` says so.
+    replace_wanted(home, changes)?;
     for_each_holder(session, &Settings::list(home.path())?, |settings| {
-        let records = Records::read(home.path(), &settings.name)?;
-        let mut wanted = changes.iter().filter(|(old, _)| records.get(old).is_some());
         let mut copier = open(session, home, settings)?;
-        wanted.try_for_each(|(_, new)| send(session, &mut copier, settings, new, &mut |_| Ok(())))
+        send_wanted(session, &mut copier, settings, &mut |_| Ok(()))
     })
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use holders::copies::{Due, Records, Settings};
-use snapshot::{catalog, clock, home::Home, rewrite::Rewritten};
+use snapshot::{catalog, clock, home::Home};
 use store::Store;
 
 use super::{is_left_to_agent, open};
@@ -68,12 +68,12 @@ pub(crate) fn mark_forgotten(home: &Home, store: &Store, roots: &[Cid]) -> Resul
 }
 
 /// Lets each holder of a snapshot that was written again get the new one.
-pub(crate) fn replace_wanted(home: &Home, rewritten: &[Rewritten]) -> Result<(), Error> {
+pub(crate) fn replace_wanted(home: &Home, changes: &[(Cid, Cid)]) -> Result<(), Error> {
     for name in Settings::names(home.path())? {
         Records::update(home.path(), &name, |records| {
-            for snapshot in rewritten {
-                if records.get(&snapshot.old).is_some() {
-                    records.want(&snapshot.new.root);
+            for (old, new) in changes {
+                if records.get(old).is_some() {
+                    records.want(new);
                 }
             }
         })?;

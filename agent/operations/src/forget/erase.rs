@@ -165,7 +165,11 @@ fn replace(
         forgetting::begin(home.path(), &forgotten)?;
     }
     let erased = erasure.commit(&store, rewritten)?;
-    copy::replace_wanted(home, rewritten)?;
+    let changes: Vec<_> = rewritten
+        .iter()
+        .map(|copy| (copy.old, copy.new.root))
+        .collect();
+    copy::replace_wanted(home, &changes)?;
     let mut was_shared = false;
     for root in &forgotten {
         if !sharing::share(&store, root)?.is_empty() {

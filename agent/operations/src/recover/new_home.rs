@@ -108,12 +108,14 @@ impl super::Options {
             _ => holder.address.in_log(),
         };
         session.log_entry.add_holder(&address);
+        let mut erasures = None;
         if let Some(newest) = found.survey.readable.last() {
             // This tells the session in which folder the erasures are.
             let newest = place.open(&newest.offer.root)?;
-            if let Some(list) = session.erasures_at_holders(&newest.manifest.snapshot.node)? {
-                list.add_to(&home)?;
-            }
+            erasures = session.erasures_at_holders(&newest.manifest.snapshot.node)?;
+        }
+        if let Some(list) = &erasures {
+            list.clone().add_to(&home)?;
         }
         let damaged = fetch_all(session, (&place, &found), &store, on_event)?;
         let listed = catalog::snapshots(&store)?;
@@ -133,6 +135,9 @@ impl super::Options {
             &owner,
             &damaged,
         )?;
+        if let Some(list) = &erasures {
+            delivery::held_erasures::note_recovered(&home, &holder, list)?;
+        }
         let count = listed.len();
         let is_lost = |root: &Cid| listed.iter().all(|(other, _)| other != root);
         let lost: Vec<Cid> = damaged.into_iter().filter(is_lost).collect();

@@ -105,10 +105,14 @@ impl ReadHolder {
                 continue;
             };
             let (list, signer) = held_erasures::verify(&signed)?;
-            if signer != node {
+            // A recovered home and a subscriber sign the erasures for the snapshots of other nodes.
+            let own = session
+                .open_home_if_any()?
+                .map(|home| home.peer_id().to_string());
+            if signer != node && own.as_ref() != Some(&signer) {
                 let text = format!(
                     "the erasures at {} apply, although the node {signer} has signed them, and not that of the snapshot; \
-                     unless that is your recovered home, pass `--ignore-erasures`",
+                     if that is no home of yours, `--ignore-erasures` restores all",
                     self.mirror
                 );
                 let _ = session.warn("erasure-incomplete", Printable(&text));

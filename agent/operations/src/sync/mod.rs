@@ -162,7 +162,8 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             done => first = first.or(done.err()),
         }
     }
-    first.map_or(compared, Err)
+    let sent = crate::copy::erasures::exchange_with_all(session, &home);
+    first.map_or(compared.and(sent), Err)
 }
 
 /// Gets the deliveries of the log with this origin as they are made. Reports failures as warnings, and tries again.
