@@ -87,6 +87,7 @@ mod own_sql;
 pub mod peer;
 pub mod pin;
 pub mod place;
+mod plain_files;
 pub mod plan;
 mod plan_files;
 mod plans_file;

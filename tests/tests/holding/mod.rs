@@ -356,7 +356,7 @@ fn recovery_from_a_peer_brings_no_erased_person_back() {
     assert!(list.len() > 32 << 10, "{}", list.len());
 
     let identity = owner.home().join("identity.txt").display().to_string();
-    let from = ["--from", &lyon.agent.tcp(), "-i", &identity];
+    let from = ["--from", lyon.agent.tcp(), "-i", &identity];
     let (reader, successor) = (Sandbox::empty(), Sandbox::empty());
     reader.ok(&[&["recover", &root, "--into", "sqlite:back.db"], &from[..]].concat());
     successor.ok(&[&["recover", "--new-home"], &from[..]].concat());

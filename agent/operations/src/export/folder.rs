@@ -17,7 +17,7 @@ use snapshot::{
 use super::{FileReport, OnEvent, Options, report};
 use crate::{
     Error, ErrorCode, Session, own_sql,
-    restore::{generated, report::warn_of_format},
+    plain_files::{self, warn_of_format},
     temporary_snapshot::encrypt,
 };
 
@@ -73,7 +73,7 @@ impl Options {
         };
         let planned = PLANNER.plan(&snapshot, &Targets::Common(path.into()), &selection)?;
         if self.dry_run {
-            generated::rehearse(session, &blocks, &snapshot, &planned)?;
+            plain_files::rehearse(session, &blocks, &snapshot, &planned)?;
         } else {
             let open = || connectors::open_targets(&planned, &Buckets::default());
             let (options, progress) = (ImportOptions::default(), &session.progress);

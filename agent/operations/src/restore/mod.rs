@@ -17,7 +17,6 @@ mod conversion_report;
 pub(crate) mod file;
 mod format;
 pub(crate) mod gaps;
-pub(crate) mod generated;
 mod loads;
 mod losses;
 mod options;
@@ -56,7 +55,6 @@ pub use self::{
     trust::TrustOptions,
 };
 pub(crate) use self::{
-    report::warn_of_cautions,
     sequence::{Checked, Sequence},
     targets::parse_targets,
 };

@@ -15,8 +15,7 @@ use snapshot::{
     target::{Content, ImportOptions, TableFormat, Target, TargetError},
 };
 
-use super::report::warn_of_format;
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, plain_files::warn_of_format, text::Printable};
 
 /// Function that returns the writer just before the data comes. Its argument is true for a binary format. Errors and
 /// the log call the writer "standard output".

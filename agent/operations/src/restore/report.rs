@@ -5,7 +5,7 @@ use serde::Serialize;
 use snapshot::{import::SourceReport, location, target::Deletion};
 
 use super::{Checked, Contents, ConversionReport, Sequence, Settings};
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, plain_files::warn_of_format, text::Printable};
 
 /// The data that a restore would write and delete.
 #[derive(Clone, Debug)]
@@ -193,25 +193,4 @@ pub(crate) fn report_streams(
         "everything else is restored, and the warnings give the reasons; if parts of the \
          snapshot are damaged, get an undamaged copy",
     ))
-}
-
-/// Reports what plain files lack, or show in another way.
-pub(crate) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
-    warn_of_cautions(session, &source.cautions);
-    warn_of_missing_columns(session, source)
-}
-
-pub(super) fn warn_of_missing_columns(
-    session: &Session,
-    source: &SourceReport,
-) -> Result<(), Error> {
-    let mut gaps = source.gaps.iter();
-    gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
-}
-
-/// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.
-pub(crate) fn warn_of_cautions(session: &Session, cautions: &[String]) {
-    for caution in cautions {
-        let _ = session.caution("plain-format", Printable(caution));
-    }
 }

@@ -18,11 +18,10 @@ use super::{
     Settings,
     conversion::Conversions,
     gaps::warn_of_gaps,
-    generated,
     parts::{refuse_part_for_whole, warn_of_parts},
     replace::refuse_deletion_of_inputs,
 };
-use crate::{Error, Session, erasures::Erased, text::Printable};
+use crate::{Error, Session, erasures::Erased, plain_files, text::Printable};
 
 /// The selected streams of a snapshot, with their targets.
 pub(crate) struct Sequence<'a> {
@@ -154,7 +153,7 @@ impl<'a> Sequence<'a> {
         checked: &Checked,
     ) -> Result<(), Error> {
         warn_of_parts(session, &self.sources)?;
-        generated::rehearse(session, blocks, self.snapshot, &self.sources)?;
+        plain_files::rehearse(session, blocks, self.snapshot, &self.sources)?;
         let progress = &session.progress;
         let (targets, options) = (self.open_targets(checked)?, checked.options);
         import::check_space(&self.sources, &targets, options)?;

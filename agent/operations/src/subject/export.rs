@@ -13,8 +13,8 @@ use snapshot::{disk::deletion::refuse_home, keys::RecipientSet};
 
 use super::{PersonOptions, Search, Who, log_requests, warn_of_all, warn_of_gaps};
 use crate::{
-    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile, privacy_files::Xlsx,
-    restore::warn_of_cautions, text::Printable,
+    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile,
+    plain_files::warn_of_cautions, privacy_files::Xlsx, text::Printable,
 };
 
 #[derive(Clone, Debug, clap::Args)]

@@ -25,7 +25,7 @@ use tables::{file_names::file_name, schema::GeneratedColumn};
 use super::{STAMP, change::Change, directory::digest, places::Places};
 use crate::{
     Error, Session, hard_links,
-    restore::{generated, warn_of_cautions},
+    plain_files::{self, warn_of_cautions},
     text::Printable,
 };
 
@@ -53,7 +53,7 @@ pub(super) fn find_generated(
     } = delivery;
     let mut found = Generated::new();
     for part in PLANNER.select(snapshot, &Selection::default())? {
-        let tables = generated::find(session, &**blocks, snapshot, &part)?;
+        let tables = plain_files::find_generated(session, &**blocks, snapshot, &part)?;
         if !tables.is_empty() {
             found.insert(part.source.name.clone(), tables);
         }

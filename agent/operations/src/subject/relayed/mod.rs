@@ -24,8 +24,8 @@ use super::{
     warn_of_all, warn_of_gaps,
 };
 use crate::{
-    Error, Session, Warning, export::binding, input::KeyOptions, privacy_files::Xlsx,
-    restore::warn_of_cautions,
+    Error, Session, Warning, export::binding, input::KeyOptions, plain_files::warn_of_cautions,
+    privacy_files::Xlsx,
 };
 
 const STAYS_OPEN: &str = "request-stays-open";

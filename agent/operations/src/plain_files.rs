@@ -1,4 +1,4 @@
-//! Finds the generated columns of a source, and those that its plain files would lack.
+//! Reports what plain files lack, in a real run and in a dry one.
 
 use std::{
     collections::BTreeMap,
@@ -12,17 +12,16 @@ use connectors::{
 use protocol::manifest::StreamKind;
 use snapshot::{
     blocks::Blocks,
-    import::{self, PlannedSource, Selection},
+    import::{self, PlannedSource, Selection, SourceReport},
     open::OpenSnapshot,
     target::{ImportOptions, TableFormat, Target, TargetError},
 };
 use tables::schema::GeneratedColumn;
 
-use super::report::warn_of_missing_columns;
-use crate::{Error, Session};
+use crate::{Error, Session, text::Printable};
 
 /// Returns the generated columns of the planned tables, by the names of those that have any.
-pub(crate) fn find(
+pub(crate) fn find_generated(
     session: &Session,
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
@@ -57,7 +56,7 @@ pub(crate) fn rehearse(
     planned: &[PlannedSource<'_>],
 ) -> Result<(), Error> {
     for part in planned.iter().filter(|part| part.format.is_some()) {
-        let tables = find(session, blocks, snapshot, part)?;
+        let tables = find_generated(session, blocks, snapshot, part)?;
         if tables.is_empty() {
             continue;
         }
@@ -80,4 +79,22 @@ pub(crate) fn rehearse(
         }
     }
     Ok(())
+}
+
+/// Reports what plain files lack, or show in another way.
+pub(crate) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
+    warn_of_cautions(session, &source.cautions);
+    warn_of_missing_columns(session, source)
+}
+
+fn warn_of_missing_columns(session: &Session, source: &SourceReport) -> Result<(), Error> {
+    let mut gaps = source.gaps.iter();
+    gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
+}
+
+/// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.
+pub(crate) fn warn_of_cautions(session: &Session, cautions: &[String]) {
+    for caution in cautions {
+        let _ = session.caution("plain-format", Printable(caution));
+    }
 }
