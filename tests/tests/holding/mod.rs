@@ -357,7 +357,8 @@ fn recovery_from_a_peer_brings_no_erased_person_back() {
 
     let identity = owner.home().join("identity.txt").display().to_string();
     let from = ["--from", lyon.agent.tcp(), "-i", &identity];
-    let (reader, successor) = (Sandbox::empty(), Sandbox::empty());
+    let reader = Sandbox::empty();
+    let successor = Sandbox::empty();
     reader.ok(&[&["recover", &root, "--into", "sqlite:back.db"], &from[..]].concat());
     successor.ok(&[&["recover", "--new-home"], &from[..]].concat());
     successor.ok(&["import", &root, "--into", "sqlite:back.db"]);

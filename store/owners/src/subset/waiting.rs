@@ -35,7 +35,7 @@ pub(crate) enum TableDoubt {
     Divided(String),
     /// Each tenant gets all rows, but this column of another table can now give them to single owners.
     Assigned(String),
-    /// The same holds for this key of a polymorphic pair, if its rows name the table.
+    /// Each tenant gets all rows, but this key of a polymorphic pair may give them to single owners. Only its rows can tell.
     Typed(String),
     /// A key or the owner needs this waiting column.
     Needs(String),
