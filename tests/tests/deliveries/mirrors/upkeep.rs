@@ -195,7 +195,7 @@ fn reader_without_a_subscription_applies_only_the_erasures_of_the_exporter() {
     );
     assert!(
         dumped
-            .exited(0, "erasures of another node")
+            .exited(4, "erasures of another node")
             .stdout
             .contains(ALICE)
     );
