@@ -101,9 +101,10 @@ fn dry_run_counts_by_owner_and_warns_only_of_unexplained_rows() {
 fn put_back_returns_parts_and_leaves_withheld_columns() {
     let sandbox = drafted();
     answer(&sandbox, "users");
-    for (snapshot, option) in [
-        (export(&sandbox, MAPPED), ""),
-        (export(&sandbox, "--tag all"), " --accept-row"),
+    // Only the whole snapshot has the changed values of a member of several tenants, which stay.
+    for (snapshot, option, code) in [
+        (export(&sandbox, MAPPED), "", 0),
+        (export(&sandbox, "--tag all"), " --accept-row", 4),
     ] {
         sandbox.sqlite(
             "a.db",
@@ -114,7 +115,8 @@ fn put_back_returns_parts_and_leaves_withheld_columns() {
             "SELECT * FROM orgs, users, trades, entries ORDER BY 1, 4, 9, 11",
         );
         sandbox.sqlite("a.db", "DELETE FROM entries WHERE org_id = 1; DELETE FROM trades WHERE id = 2; DELETE FROM members WHERE org_id = 1; UPDATE users SET motto = 'x' WHERE id = 1");
-        import(&sandbox, &snapshot, &format!("--put-back{option}")).incomplete();
+        import(&sandbox, &snapshot, &format!("--put-back{option}"))
+            .exited(code, "stay as they are");
         assert_eq!(
             sandbox.sqlite(
                 "a.db",
