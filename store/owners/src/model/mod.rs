@@ -21,10 +21,11 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use tables::{
     schema::{Schema, Table},
-    values::Purpose,
+    values::{Purpose, TypeKind},
 };
 
 pub use self::kinds::is_lookup;
+pub(crate) use self::polymorphic::TypeInUse;
 use self::{
     conventions::{TableConvention, is_listed},
     index::Index,
@@ -204,6 +205,27 @@ impl<'a> Model<'a> {
                 .first()
                 .is_some_and(|word| has_word(names::GROUPS, word));
         has_name && !self.is_external(table, column)
+    }
+
+    /// Returns true for a table that can say who has a row of another: by its name, or because it has only links, dates and flags.
+    pub(crate) fn is_grant(&self, table: &Table) -> bool {
+        let first = self.first(table);
+        let pairs = self.pairs.range((first.index, 0)..(first.index + 1, 0));
+        let types: Vec<usize> = pairs.map(|(_, column)| *column).collect();
+        let has_only_links = first.columns.iter().enumerate().all(|(column, own)| {
+            own.is_rowid
+                || own.domain.is_date()
+                || own.domain.kind == TypeKind::Boolean
+                || types.contains(&column)
+                || first.primary.contains(&column)
+                || self.index.declared.contains_key(&(first.index, column))
+                || purposes::looks_like_key(first, column)
+        });
+
+        let is_event = !types.is_empty() && purposes::is_log(table);
+        (has_only_links || purposes::limits_audience(names::short_name(table)))
+            && !purposes::is_annotation(table)
+            && !is_event
     }
 
     pub fn is(&self, table: &Table, kind: TableKind) -> bool {

@@ -27,7 +27,39 @@ struct Pair<'a> {
 /// Parts of the name of each type, by its key in a table of types.
 type TypeNames = BTreeMap<String, Vec<String>>;
 
+/// Value in the type column of a polymorphic pair.
+pub(crate) struct TypeInUse {
+    /// Key of the pair.
+    pub key: ColumnId,
+    pub value: String,
+    /// Table that the value names.
+    pub parent: Option<usize>,
+}
+
 impl<'a> Model<'a> {
+    /// Reads the types of the pairs with these keys.
+    pub(crate) fn read_pairs(
+        &self,
+        input: &mut Input<'_>,
+        keys: &[ColumnId],
+    ) -> Result<Vec<TypeInUse>, PrivacyError> {
+        let mut found = Vec::new();
+        let mut tables_of_types = HashMap::new();
+        for pair in self.pairs() {
+            let key = (pair.table.index, pair.key);
+            if !keys.contains(&key) {
+                continue;
+            }
+
+            for (value, parts) in self.types_in_use(input, &pair, &mut tables_of_types)? {
+                let parent = self.table_of_type(pair.table, &parts);
+                let parent = parent.map(|(table, _)| table.index);
+                found.push(TypeInUse { key, value, parent });
+            }
+        }
+        Ok(found)
+    }
+
     /// Adds a guess for each type in use. Returns the keys of the pairs.
     pub(super) fn guess_pairs(
         &mut self,

@@ -131,6 +131,37 @@ const LOGS: &[&str] = &[
     "notification",
 ];
 
+/// Words that say who may see a row.
+const AUDIENCES: &[&str] = &[
+    "access",
+    "acl",
+    "allowed",
+    "allowlist",
+    "assignment",
+    "audience",
+    "confidential",
+    "exclusive",
+    "grant",
+    "hidden",
+    "internal",
+    "only",
+    "owned",
+    "permission",
+    "privacy",
+    "private",
+    "public",
+    "published",
+    "restricted",
+    "scope",
+    "share",
+    "shared",
+    "sharing",
+    "viewer",
+    "visibility",
+    "visible",
+    "whitelist",
+];
+
 /// Last words in the names of columns that refer to a row.
 const KEY_ENDINGS: &[&str] = &["id", "uuid", "guid", "fk", "by"];
 
@@ -184,6 +215,11 @@ pub(crate) fn names_editor(column: &str) -> bool {
         "updated", "modified", "changed", "edited", "approved", "reviewed", "deleted",
     ];
     has_any(column, &acts) && has_any(column, &["by"])
+}
+
+/// Returns true for a column such as `visible_to` or `is_private`, and for a table such as `shares`.
+pub(crate) fn limits_audience(name: &str) -> bool {
+    has_any(name, AUDIENCES)
 }
 
 /// Returns true for the operator's judgement of a tenant. Outside the `central` tables of tenants and persons, most notes are the tenant's.

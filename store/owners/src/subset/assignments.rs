@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use tables::{schema::Table, values::TypeKind};
+use tables::schema::Table;
 
 use super::{
     columns::ColumnId,
     waiting::{Review, TableDoubt, Waiting},
 };
 use crate::{
+    PrivacyError,
+    input::Input,
     map::{Missing, Owner, OwnerLine, seen},
-    model::{names::short_name, purposes},
+    model::{TypeInUse, names::short_name, purposes},
 };
 
 /// Words in the name of a reference to a row that only its referrer has.
@@ -23,33 +25,72 @@ impl Review<'_> {
             return None;
         }
 
-        let label = |(at, column): ColumnId| self.schema.tables[at].label(column);
         let assigns = |&(at, column): &ColumnId| {
             let table = &self.schema.tables[at];
             self.may_assign(table, column, shared)
                 && self.is_new_way(table, column)
                 && !self.is_decided(table, column)
         };
-        let assigned = self.referrers(shared).find(assigns).map(label);
-        let typed = || {
-            self.unseen()
-                .iter()
-                .copied()
-                .find(|&id| self.is_open_grant(id))
-        };
-        (assigned.map(TableDoubt::Assigned)).or_else(|| typed().map(label).map(TableDoubt::Typed))
+        let (at, column) = self.referrers(shared).find(assigns)?;
+        Some(TableDoubt::Assigned(self.schema.tables[at].label(column)))
+    }
+
+    /// Reads the types that the map lacks in the polymorphic pairs which can give shared rows to owners.
+    pub(super) fn new_types(&self, input: &mut Input<'_>) -> Result<Vec<TypeInUse>, PrivacyError> {
+        let can_be_private =
+            |table: &Table| self.is_shared(table.index) && !purposes::is_public_list(table);
+        let pairs = self.model.pairs.keys().copied();
+        let grants: Vec<ColumnId> = pairs
+            .filter(|key| {
+                self.model.is_grant(&self.schema.tables[key.0]) && !self.plain.contains(key)
+            })
+            .collect();
+        if grants.is_empty() || !self.model.tables().any(can_be_private) {
+            return Ok(Vec::new());
+        }
+
+        let links = self.declared.link_lines(self.schema);
+        let mut types = self.model.read_pairs(input, &grants)?;
+        types.retain(|one| {
+            let (at, column) = one.key;
+            let listed = links.get(&one.key).map(|line| &line.types);
+            let mut conditions = self
+                .references(&self.schema.tables[at], column)
+                .flat_map(|reference| &reference.when);
+            let is_known = listed.is_some_and(|types| types.contains_key(&one.value))
+                || conditions.any(|(_, value)| *value == one.value);
+
+            // Without a list of types, a value that names no table may be as old as its column.
+            let is_suspect = one.parent.is_some()
+                || listed.is_some_and(|types| !types.is_empty())
+                || (self.declared.seen.is_some() && self.unseen().contains(&one.key));
+            !is_known && is_suspect
+        });
+        Ok(types)
+    }
+
+    /// Returns the doubt about a shared table that one of the new `types` names, or may name.
+    pub(super) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<TableDoubt> {
+        let first = self.model.first(shared).index;
+        let named = types.iter().find(|one| one.parent == Some(first));
+        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()))?;
+
+        let (at, column) = found.key;
+        (!purposes::is_public_list(shared)).then(|| TableDoubt::Typed {
+            link: self.schema.tables[at].label(column),
+            value: found.value.clone(),
+            is_named: named.is_some(),
+        })
     }
 
     /// Returns true if a shared table waits because of this column.
     pub(crate) fn assigns_shared_rows(&self, table: &Table, column: usize) -> bool {
-        let label = table.label(column);
+        let doubt = TableDoubt::Assigned(table.label(column));
         let mut shared = self
             .model
             .tables()
             .filter(|one| self.is_shared(one.index) && self.known(one).is_some());
-        shared.any(|one| {
-            matches!(self.new_assignment(one), Some(TableDoubt::Assigned(own) | TableDoubt::Typed(own)) if own == label)
-        })
+        shared.any(|one| self.new_assignment(one).as_ref() == Some(&doubt))
     }
 
     /// Returns the columns that the operator has not seen, and that can be links.
@@ -127,39 +168,11 @@ impl Review<'_> {
             key.contains(name) && key.iter().all(|other| other == name || is_owner(other))
         });
 
-        let is_grant = self.has_only_links(table)
-            || is_once_per_owner
-            || is_named_after(short_name(table), parent);
-        (is_grant && !purposes::is_annotation(table))
+        let is_grant = is_once_per_owner || is_named_after(short_name(table), parent);
+        self.model.is_grant(table)
+            || (is_grant && !purposes::is_annotation(table))
             || purposes::is_part(parent)
             || purposes::has_any(name, EXCLUSIVE)
-    }
-
-    /// Returns true for the key of a polymorphic pair that can give any table to owners, and whose types are not known.
-    fn is_open_grant(&self, (at, column): ColumnId) -> bool {
-        let table = &self.schema.tables[at];
-        self.model.pairs.contains_key(&(at, column))
-            && self.parents(table, column).is_empty()
-            && self.has_only_links(table)
-            && !purposes::is_annotation(table)
-            && !purposes::is_log(table)
-            && !self.is_decided(table, column)
-    }
-
-    fn has_only_links(&self, table: &Table) -> bool {
-        let pairs = self
-            .model
-            .pairs
-            .range((table.index, 0)..(table.index + 1, 0));
-        let types: Vec<usize> = pairs.map(|(_, column)| *column).collect();
-        table.columns.iter().enumerate().all(|(column, own)| {
-            own.is_rowid
-                || own.domain.is_date()
-                || own.domain.kind == TypeKind::Boolean
-                || types.contains(&column)
-                || self.is_link(table, column)
-                || purposes::looks_like_key(table, column)
-        })
     }
 
     /// Returns true if a reference is part of a way to an owner, of which the operator has not seen all columns.
@@ -235,8 +248,8 @@ impl Review<'_> {
             let via = vec![name.to_owned()];
             return Some(OwnerLine { via, ..line });
         }
-        // The author of a row need not be its owner.
-        if purposes::ends_with(name, &["by"]) {
+        // The author of a row need not be its owner, and no line can select rows by their audience.
+        if purposes::ends_with(name, &["by"]) || purposes::limits_audience(name) {
             return Some(Owner::Operator.into());
         }
 

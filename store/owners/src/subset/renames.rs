@@ -83,7 +83,7 @@ impl Map {
                 secrets::of_column(table, column).is_some()
                     || purposes::is_operators_column(table, column)
                     // The new name can be that of an owner.
-                    || (purposes::looks_like_key(table, column)
+                    || ((purposes::looks_like_key(table, column) || purposes::limits_audience(new))
                         && !is_similar(old, new)
                         && self.for_everybody(schema)[table.index])
             });

@@ -146,7 +146,7 @@ impl Scope {
 
         let mut waiting = Waiting::default();
         if request.is_delivery() {
-            waiting = Review::new(schema, &model, &request.map, map, &scope).waiting();
+            waiting = Review::new(schema, &model, &request.map, map, &scope).waiting(input)?;
         }
         let declared = scope.hold_back(schema, &request.map, map, &waiting);
         scope.apply_lines(schema, &model, &declared, map)?;

@@ -9,9 +9,10 @@ use tables::schema::{ConstraintKind, Schema, Table};
 
 use super::{Scope, columns::ColumnId, moves::Move, owners::decisions::DRAFT_HINT};
 use crate::{
-    Problem,
+    PrivacyError, Problem,
+    input::Input,
     map::{Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar, seen},
-    model::{Model, constants::has_secret_default, names::short_name, purposes},
+    model::{Model, TypeInUse, constants::has_secret_default, names::short_name, purposes},
 };
 
 /// Reason why a column waits.
@@ -35,8 +36,13 @@ pub(crate) enum TableDoubt {
     Divided(String),
     /// Each tenant gets all rows, but this column of another table can now give them to single owners.
     Assigned(String),
-    /// Each tenant gets all rows, but this key of a polymorphic pair may give them to single owners. Only its rows can tell.
-    Typed(String),
+    /// Each tenant gets all rows, but a new type in a polymorphic link can give them to single owners.
+    Typed {
+        link: String,
+        value: String,
+        /// False if the type names no table, and so can mean any.
+        is_named: bool,
+    },
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -112,14 +118,15 @@ impl<'a> Review<'a> {
         }
     }
 
-    pub(crate) fn waiting(&self) -> Waiting {
+    pub(crate) fn waiting(&self, input: &mut Input<'_>) -> Result<Waiting, PrivacyError> {
+        let new_types = self.new_types(input)?;
         let mut waiting = Waiting::default();
         for table in self
             .schema
             .user_tables()
             .filter(|table| self.may_leave(table))
         {
-            if let Some(doubt) = self.table_doubt(table) {
+            if let Some(doubt) = self.table_doubt(table, &new_types) {
                 waiting.tables.insert(table.index, doubt);
                 continue;
             }
@@ -142,7 +149,7 @@ impl<'a> Review<'a> {
             let name = table.columns[column].name.clone();
             waiting.tables.insert(at, TableDoubt::Needs(name));
         }
-        waiting
+        Ok(waiting)
     }
 
     /// Returns the name of a table in a map that serves each tenant.
@@ -282,7 +289,7 @@ impl<'a> Review<'a> {
         seen.tables.get(&self.name(table)).map(Vec::as_slice)
     }
 
-    fn table_doubt(&self, table: &Table) -> Option<TableDoubt> {
+    fn table_doubt(&self, table: &Table, new_types: &[TypeInUse]) -> Option<TableDoubt> {
         let delivers_new = self.declared.new == New::Deliver;
         if self.holds_tenants(table) {
             return None;
@@ -295,7 +302,9 @@ impl<'a> Review<'a> {
         match self.known(table) {
             Some(known) if is_shared => {
                 let divided = self.new_way(table, known).map(TableDoubt::Divided);
-                divided.or_else(|| self.new_assignment(table))
+                divided
+                    .or_else(|| self.new_assignment(table))
+                    .or_else(|| self.new_type(table, new_types))
             }
             None if self.declared.seen.is_some() && !self.is_named(table) => {
                 let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
@@ -322,7 +331,8 @@ impl<'a> Review<'a> {
                 return has_changed || self.leads_to_owner(table, column, false);
             }
 
-            self.leads_to_owner(table, column, true)
+            purposes::limits_audience(own)
+                || self.leads_to_owner(table, column, true)
                 || self.names_owner(table, column, &self.parents(table, column))
         };
         let column = (0..table.columns.len()).find(is_way)?;
@@ -334,7 +344,11 @@ impl<'a> Review<'a> {
         let is_divided = |at: &usize| {
             matches!(
                 waiting.tables.get(at),
-                Some(TableDoubt::Divided(_) | TableDoubt::Assigned(_))
+                Some(
+                    TableDoubt::Divided(_)
+                        | TableDoubt::Assigned(_)
+                        | TableDoubt::Typed { is_named: true, .. }
+                )
             )
         };
         if !waiting.tables.keys().any(is_divided) {
@@ -478,8 +492,12 @@ impl TableDoubt {
                 let line = format!("\"{name}.{column}\" = \"none\"");
                 return divided(name, column, &format!("write {line} under [links]"));
             }
-            Self::Assigned(label) | Self::Typed(label) => {
+            Self::Assigned(label) => {
                 return divided(name, label, &format!("give {label} its line under [links]"));
+            }
+            Self::Typed { link, value, .. } => {
+                let remedy = format!("add the type to the line of {link} under [links]");
+                return divided(name, &format!("the type {value} of {link}"), &remedy);
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
         };
@@ -490,7 +508,7 @@ impl TableDoubt {
 /// `remedy` keeps the table for everybody.
 fn divided(table: &str, column: &str, remedy: &str) -> Problem {
     Problem::new(
-        format!("the table {table} is for everybody, but {column} can now name an owner"),
+        format!("the table {table} is for everybody, but {column} can now say who may have a row"),
         format!(
             "if each tenant may still have all rows, {remedy}; otherwise run `souverain plan accept PLAN`, and check its line under [owners]"
         ),

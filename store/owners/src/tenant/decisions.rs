@@ -172,7 +172,7 @@ pub(super) fn propose(
     // The map serves each tenant, so the schemas of the others count too.
     let scope = Scope::locate(input, schema, &model, &mut map.clone(), request)?;
     let review = Review::new(schema, &model, &declared, &map, &scope);
-    let waiting = review.waiting();
+    let waiting = review.waiting(input)?;
     let keys = fixed_columns(schema, &map, &vec![None; schema.tables.len()]);
 
     let mut all = Seen::default();
@@ -253,14 +253,17 @@ impl Change {
         let doubt = waiting.tables.get(&table.index)?;
         let own = line.filter(|line| is_listed && line.owner != Owner::Everybody);
         let change = match doubt {
-            TableDoubt::Typed(_) | TableDoubt::Needs(_) => return None,
+            TableDoubt::Typed {
+                is_named: false, ..
+            }
+            | TableDoubt::Needs(_) => return None,
             TableDoubt::New if !review.is_delicate(table) => return None,
             TableDoubt::Divided(column) => {
                 let line = review.line_after_division(table, column, waiting);
                 line.map_or(Self::Draft, |line| Self::Line(Box::new(line)))
             }
             // A draft would give the table to everybody again, if its name is that of a list.
-            TableDoubt::Assigned(_) => Self::withhold(),
+            TableDoubt::Assigned(_) | TableDoubt::Typed { .. } => Self::withhold(),
             _ if line.is_some() && !is_listed => Self::Draft,
             TableDoubt::NoLine | TableDoubt::New => Self::withhold(),
         };

@@ -105,7 +105,7 @@ impl Drafter<'_> {
         format!("{}.{}", table.name(), names.join("+"))
     }
 
-    /// Names the type column of a polymorphic pair. If the pair decides on an owner, each type in use needs an entry.
+    /// Names the type column of a polymorphic pair. If the pair can say who has a row, each type in use needs an entry.
     fn complete_pair(&mut self, table: &Table, column: usize, line: &mut LinkLine) {
         let id = (table.index, column);
         let (Some(types), Some(&type_column)) =
@@ -136,14 +136,14 @@ impl Drafter<'_> {
         let unknown = Vec::from_iter(
             types
                 .values()
-                .filter(|text| decides && !is_known(text))
+                .filter(|text| (decides || self.model.is_grant(table)) && !is_known(text))
                 .cloned(),
         );
         if !unknown.is_empty() {
             if let Some(own) = self
                 .lines
                 .get_mut(&table.index)
-                .filter(|own| own.missing.is_none() && !own.via.is_empty())
+                .filter(|own| decides && own.missing.is_none() && !own.via.is_empty())
             {
                 own.missing = Some(Missing::Operator);
                 self.proposal.changed.insert(table.index);

@@ -142,6 +142,7 @@ impl Drafter<'_> {
             names::names_person(table, column)
                 || (is_unexplained && self.model.may_name_owner(table, column))
                 || purposes::has_any(&table.columns[column].name, NOT_PUBLIC)
+                || purposes::limits_audience(&table.columns[column].name)
         };
         let is_plain = |parent: usize| {
             !self.is_owned(parent)

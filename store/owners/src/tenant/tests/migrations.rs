@@ -136,6 +136,9 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
         (unknown("shop_id"), "colours", "colours"),
         (unknown("created_by"), "colours", "colours"),
         (unknown("organization"), "colours", "colours"),
+        (unknown("visible_to"), "colours", "colours"),
+        (unknown("isPrivate"), "colours", "colours"),
+        (unknown("allowed_tenants"), "colours", "colours"),
         (swapped.to_owned(), "orders.remark", "orders.remark"),
         (with_default.to_owned(), "orders.hook", "orders.hook"),
         (backup.to_owned(), "orders_old", "orders_old"),
@@ -223,6 +226,47 @@ fn shared_table_waits_if_another_table_gives_its_rows_to_tenants() {
                 sample.map
             );
         }
+    }
+}
+
+#[test]
+fn shared_table_waits_for_a_new_type_in_a_link_that_can_give_its_rows_to_tenants() {
+    let line =
+        "[links]\n'shares.item_id' = { type = 'item_type', types = { Order = 'orders.id' } }\n";
+    let migrated = |links: &str, kind: &str| {
+        let sql = format!(
+            "{SHOP} CREATE TABLE shares (tenant_id INT, item_type TEXT, item_id INT, role TEXT);
+            INSERT INTO shares VALUES (1, 'Order', 1, 'reader')"
+        );
+        let map = format!("{MAP}shares = {{ column = 'tenant_id' }}\n{links}");
+        Sample::new(sql, map).migrated(&format!(
+            "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shares VALUES (2, '{kind}', 2, 'owner')"
+        ))
+    };
+
+    for (links, kind) in [("", "Colour"), (line, "Colour"), (line, "Shop::Hue")] {
+        let mut sample = migrated(links, kind);
+        let (rows, waiting) = sample.delivery();
+        assert_eq!(waiting, "colours", "{links}{kind}");
+        assert!(rows.contains("anvil") && !rows.contains("THEIRS"), "{rows}");
+
+        sample.accept();
+        let (rows, waiting) = sample.delivery();
+        assert_eq!(waiting, "", "{}", sample.map);
+        if kind == "Colour" {
+            assert!(!rows.contains("THEIRS"), "{}", sample.map);
+        } else {
+            assert!(sample.map.contains("no table fits the type Shop::Hue"));
+        }
+    }
+
+    let decided = line.replace("Order =", "Colour = 'colours.id', Order =");
+    for (links, kind) in [(line, "Order"), (&*decided, "Colour"), ("", "Tenant")] {
+        let (rows, waiting) = migrated(links, kind).delivery();
+        assert!(
+            waiting.is_empty() && rows.contains("red"),
+            "{kind}: {waiting}"
+        );
     }
 }
 
