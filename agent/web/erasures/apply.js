@@ -63,9 +63,9 @@ export async function applyErasures(entries, input) {
   }
   // Without a database, only the name of a tree suggests that it is the folder of the erasure.
   const owners = sources.length > 0 ? searched : opened.flatMap(({ erasure }) => (erasure instanceof ErasureError ? [] : [erasure]));
-  const deleted = new Set(owners.flatMap(({ files }) => files.paths));
-  for (const tree of deleted.size > 0 || searched.some(({ files }) => files.patterns.length > 0) ? trees : []) {
-    applied.files.set(tree, await erasedPaths(input.paths(tree), searched, deleted));
+  const erasures = owners.map(({ files }) => files);
+  for (const tree of erasures.some(({ paths }) => paths.length > 0) || searched.some(({ files }) => files.patterns.length > 0) ? trees : []) {
+    applied.files.set(tree, await erasedPaths(input.paths(tree), searched, erasures));
   }
   for (const rows of applied.changes.values()) rows.forEach((line) => applied[line ? 'overwritten' : 'deleted']++);
   return applied;

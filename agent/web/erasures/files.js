@@ -12,12 +12,13 @@ import { digest } from './person.js';
  */
 
 /**
- * Returns those of the paths of a tree that only erased rows name, or that an erasure has deleted.
+ * Returns those of the paths of a tree that only erased rows name, or that an erasure has deleted, and the directories of which nothing stays.
  * @param {AsyncIterable<string>} all
  * @param {Searched[]} searched
- * @param {Set<bigint>} deleted
+ * @param {ErasedFiles[]} erasures
  */
-export async function erasedPaths(all, searched, deleted) {
+export async function erasedPaths(all, searched, erasures) {
+  const deleted = new Set(erasures.flatMap(({ paths }) => paths));
   /** @type {Map<string, Target[]>} */
   const byKey = new Map();
   for (const { database, files, released } of searched) {
@@ -27,7 +28,11 @@ export async function erasedPaths(all, searched, deleted) {
   }
   /** @type {Map<string, string[]>} */
   const byName = new Map();
+  /** @type {Map<string | undefined, number>} */
+  const lengths = new Map();
   for await (const path of all) {
+    const parent = withParents(path)[1];
+    lengths.set(parent, (lengths.get(parent) ?? 0) + 1);
     const names = [...path.split('/'), ''];
     const isDeleted = deleted.size > 0 && withParents(path).some((one) => deleted.has(digest('file', one)));
     if (isDeleted || names.some((name) => byKey.get(name)?.some((target) => target.matches(path)))) names.forEach((name) => entry(byName, name, () => []).push(path));
@@ -40,6 +45,14 @@ export async function erasedPaths(all, searched, deleted) {
         for (const path of byName.get(target.key) ?? []) if (target.matches(path)) withParents(path).forEach((one) => erased.delete(one));
       });
     }
+  }
+
+  // The application can need the directory of a pattern when it is empty. The loop also visits what it adds.
+  const starts = erasures.flatMap(({ patterns }) => patterns.map((pattern) => pattern.split('{')[0]));
+  for (const path of erased) {
+    const parent = withParents(path)[1];
+    lengths.set(parent, (lengths.get(parent) ?? 0) - 1);
+    if (parent && lengths.get(parent) === 0 && !starts.some((start) => start.includes(`${parent}/`))) erased.add(parent);
   }
   return erased;
 }

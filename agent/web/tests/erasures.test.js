@@ -1,10 +1,10 @@
 // The reader leaves out and overwrites the same rows as the program, and gives the same warnings.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { ALICE, Service, summary } from './erasing.js';
-import { projectPath } from './support.js';
+import { collect, projectPath } from './support.js';
 
 const SHOP = `
   CREATE TABLE addresses (id INTEGER PRIMARY KEY, street TEXT NOT NULL);
@@ -157,6 +157,22 @@ test('tells databases with the same name apart', async () => {
   }
   service.erase(ALICE);
   assert.deepEqual([summary(await service.compare('new.car')), summary(await service.compare('old.car'))], [[1, 0], [1, 0, 'doubt-database']]);
+});
+
+test('leaves out the same files and folders as the program', async () => {
+  const service = new Service(`${USERS} ALTER TABLE users ADD cv TEXT; INSERT INTO users VALUES (9, 'cy@example.org', 'Cole', 'Baker/cv.pdf');
+    UPDATE users SET cv = last_name || '/cv.pdf' WHERE id < 9`);
+  for (const path of ['cv/Archer/cv.pdf', 'cv/Baker/cv.pdf', 'scans/7/a/b.png', 'logo.png']) service.write(`up/${path}`, path);
+  const car = service.snapshot('up');
+  for (const id of [7, 9]) service.erase(`users.id=${id}`, '--files', 'up/cv/{users.cv}', '--files', 'up/scans/{users.id}/**');
+
+  const { entries, input } = await service.open(car);
+  const [[tree, erased]] = (await service.apply(car)).files;
+  const kept = (await collect(input.paths(tree))).filter((path) => !erased.has(path) && path !== 'up/');
+  service.souverain('import', car, '--source', 'up', '--into', 'back');
+  const restored = readdirSync(service.path('back'), { recursive: true }).map((path) => `up/${path}`).sort();
+  assert.deepEqual(restored, ['up/cv', 'up/cv/Baker', 'up/cv/Baker/cv.pdf', 'up/logo.png', 'up/scans']);
+  assert.deepEqual([entries.length, kept.sort()], [2, restored]);
 });
 
 test('knows every word by which the program chooses columns', async () => {

@@ -1,6 +1,9 @@
 //! Chooses the entries of a file tree that a restore leaves out.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::Range,
+};
 
 use protocol::paths::PathKind;
 use snapshot::{
@@ -13,7 +16,7 @@ use snapshot::{
 use tables::schema::Schema;
 
 use super::{
-    erased_files::{ErasedFiles, Suspects, still_named},
+    erased_files::{ErasedFiles, Suspects, still_named, with_parents},
     recognise::Rows,
 };
 use crate::failure;
@@ -36,6 +39,13 @@ pub(super) struct LeftOut {
     linked: usize,
 }
 
+/// Directory that stays unless an erasure empties it.
+struct Folder {
+    found: IndexedEntry,
+    /// Number of the entries in it that stay.
+    len: u64,
+}
+
 impl Tree<'_> {
     pub(super) fn left_out(
         &self,
@@ -50,11 +60,18 @@ impl Tree<'_> {
         } = self;
         let mut entries = Vec::new();
         let mut links = Vec::new();
+        let mut folders = HashMap::<String, Folder>::new();
         list_files(*blocks, snapshot, item, None, progress, |name, found| {
             let name = String::from_utf8_lossy(name);
             let name = name.trim_end_matches('/');
             if suspects.has(name) {
                 entries.push((name.to_owned(), found.clone()));
+            } else if found.entry.kind == PathKind::Directory && !suspects.files.begins_in(name) {
+                let found = found.clone();
+                folders.insert(name.to_owned(), Folder { found, len: 0 });
+            }
+            if let Some(folder) = with_parents(name).nth(1).and_then(|up| folders.get_mut(up)) {
+                folder.len += 1;
             }
             if found.entry.kind == PathKind::HardLink {
                 links.push(found.range());
@@ -73,6 +90,7 @@ impl Tree<'_> {
 
         let linked = self.linked(&entries, links)?;
         spare(&mut entries, &linked);
+        add_emptied(&mut entries, folders);
         Ok(LeftOut {
             entries,
             linked: linked.len(),
@@ -151,6 +169,30 @@ impl From<LeftOut> for ErasedEntries {
                 .collect(),
         }
     }
+}
+
+/// Adds the directories of which nothing stays, because their names can be the person's too.
+fn add_emptied(entries: &mut Vec<(String, IndexedEntry)>, mut folders: HashMap<String, Folder>) {
+    let mut emptied = Vec::new();
+    for (name, _) in entries.iter() {
+        for parent in with_parents(name).skip(1) {
+            let Some(folder) = folders.get_mut(parent) else {
+                break;
+            };
+            folder.len = folder.len.saturating_sub(1);
+            if folder.len > 0 {
+                break;
+            }
+            emptied.extend(folders.remove_entry(parent));
+        }
+    }
+
+    entries.extend(
+        emptied
+            .into_iter()
+            .map(|(name, folder)| (name, folder.found)),
+    );
+    entries.sort_by_key(|(_, found)| found.offset);
 }
 
 /// Removes the entries with some names, and the directories above them.

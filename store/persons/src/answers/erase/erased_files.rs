@@ -128,6 +128,16 @@ impl ErasedFiles {
         self.objects.extend(&other.objects);
     }
 
+    /// Returns true for the directory of a pattern, and for those above it. The application can need them when they are empty.
+    pub(super) fn begins_in(&self, directory: &str) -> bool {
+        let folder = format!("{directory}/");
+        let mut starts = self
+            .patterns
+            .iter()
+            .filter_map(|text| text.split('{').next());
+        starts.any(|start| start.contains(&folder))
+    }
+
     /// Returns true if an erasure has deleted a path, or a directory above it. The path begins with the name of its tree.
     pub(super) fn has_deleted(&self, path: &str) -> bool {
         !self.paths.is_empty()
@@ -262,7 +272,7 @@ impl Target {
 }
 
 /// Iterates over a path and the directories above it, without the tree itself.
-fn with_parents(path: &str) -> impl Iterator<Item = &str> {
+pub(super) fn with_parents(path: &str) -> impl Iterator<Item = &str> {
     let parents = path.rmatch_indices('/').map(|(at, _)| &path[..at]);
     [path]
         .into_iter()

@@ -79,14 +79,31 @@ impl OwnFile {
         remove(&directory, name)?;
         Ok(directory.enter_to_list(b".")?.sync()?)
     }
+
+    /// Iterates over the directories between the file and that of its pattern, from the inside.
+    fn folders(&self) -> impl Iterator<Item = Self> {
+        let above = self.relative().ancestors().skip(1);
+        above
+            .filter(|path| path.file_name().is_some())
+            .map(|path| Self {
+                relative: path.into(),
+                kind: Kind::Directory,
+                ..self.clone()
+            })
+    }
 }
 
 /// Deletes files durably, and their directories if these are then empty. Returns the files that stay, each with the cause.
 pub(crate) fn delete(files: &Files) -> Vec<(OwnFile, io::Error)> {
-    let failed = files
-        .values()
-        .rev()
-        .filter_map(|file| Some((file.clone(), file.delete().err()?)));
+    // The name of a folder can be hers too.
+    let folders = files.values().flat_map(OwnFile::folders);
+    let mut all: Files = folders.map(|folder| (folder.path(), folder)).collect();
+    all.extend(files.clone());
+
+    let failed = all.into_values().rev().filter_map(|file| {
+        let cause = file.delete().err()?;
+        Some((file, cause))
+    });
     // A directory stays if it has files of others, or one that is reported by itself.
     failed
         .filter(|(file, _)| file.kind != Kind::Directory)
