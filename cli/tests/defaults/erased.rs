@@ -94,6 +94,43 @@ fn files_that_only_erased_rows_name_stay_out_of_all_restores() {
 }
 
 #[test]
+fn a_folder_that_an_erasure_empties_goes_unless_its_pattern_begins_there() {
+    let app = mapped(
+        "UPDATE users SET photo = '2026/' || name || '/cv/' || photo;",
+        "",
+    );
+    for path in ["Alice Old/cv/a.jpg", "Bob/cv/b.jpg"] {
+        app.0.write(&format!("up/photos/2026/{path}"), path);
+    }
+    app.ok("export sqlite:app.db up");
+
+    for (id, gone, kept) in [(7, "2026/Alice Old", "2026/Bob/cv"), (8, "2026", "")] {
+        app.ok(&format!(
+            "subject erase users.id={id} --files up/photos/{{users.photo}} --yes"
+        ));
+        app.ok(&format!("import latest --into back{id}"));
+        for root in ["up/photos".to_owned(), format!("back{id}/up/photos")] {
+            let root = app.0.path(&root);
+            assert!(!root.join(gone).exists() && root.join(kept).is_dir());
+        }
+        assert!(!app.ok("ls latest").contains("Alice"));
+    }
+}
+
+#[test]
+fn the_export_of_a_person_has_generated_columns_but_no_secret_in_them() {
+    let app = mapped(
+        "ALTER TABLE users ADD password TEXT DEFAULT 'hunter2'; ALTER TABLE users ADD hint TEXT AS (substr(password, 1, 6));
+        ALTER TABLE notes ADD size INT AS (length(body));",
+        "",
+    );
+    let folder = app.ok("--quiet subject export alice@example.org");
+    let table = |name| app.0.read(&format!("{folder}/app/{name}.csv"));
+    assert!(table("notes").contains("body,size") && table("notes").contains("pregnant,23"));
+    assert!(table("users").contains("Alice") && !table("users").contains("hunter"));
+}
+
+#[test]
 fn the_uploads_in_the_map_of_the_home_are_erased() {
     let app = App::new(USERS);
     let map = app.ok("--quiet subject map sqlite:app.db");

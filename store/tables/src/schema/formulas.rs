@@ -5,7 +5,7 @@ use std::ops::Range;
 use protocol::manifest::Column;
 
 use super::{Condition, Fragment, GeneratedColumn, Schema};
-use crate::rows::{MalformedRow, RowCodec, TableDescription};
+use crate::rows::{MalformedRow, RowCodec, TableDescription, Value};
 
 /// Words that end the type in the definition of a column.
 const AFTER_TYPE: [&str; 10] = [
@@ -136,7 +136,16 @@ impl Formulas {
         names.map(String::as_str)
     }
 
-    /// Turns a line of the stream into one of [`Formulas::table`]. A value that cannot be computed is NULL.
+    /// Appends the computed values to the stored ones. A value that cannot be computed is NULL.
+    pub fn complete(&mut self, row: &mut Vec<Option<Value<'_>>>) {
+        for column in &mut self.computed {
+            let value = column.formula.compute(row);
+            column.has_failed |= value.is_err();
+            row.push(value.unwrap_or_default());
+        }
+    }
+
+    /// Turns a line of the stream into one of [`Formulas::table`].
     pub fn widen(&mut self, line: &mut Vec<u8>) -> Result<(), MalformedRow> {
         if self.computed.is_empty() {
             return Ok(());
@@ -157,13 +166,10 @@ impl Formulas {
             self.widened.write_field(position, field, &mut widened);
         }
 
-        for column in &mut self.computed {
-            let value = column.formula.compute(&row);
-            column.has_failed |= value.is_err();
-            let value = value.unwrap_or_default();
+        self.complete(&mut row);
+        for (position, value) in row.iter().enumerate().skip(self.fields.len()) {
             self.widened
-                .write_value(row.len(), value.as_ref(), &mut widened);
-            row.push(value);
+                .write_value(position, value.as_ref(), &mut widened);
         }
         self.widened.end_row(&mut widened);
         *line = widened;

@@ -76,7 +76,8 @@ impl Schema {
         self.lookup.views.clear();
     }
 
-    pub(super) fn describe(&self, index: usize, table: &TableDescription) -> Table {
+    #[must_use]
+    pub fn describe(&self, index: usize, table: &TableDescription) -> Table {
         let name = self.syntax.plain_name(&table.name);
         let mut names = self.with_partitioned(&name);
         // A changed value can belong to another partition. The hash of an enum even differs between databases.

@@ -90,7 +90,7 @@ struct TableData {
     /// Columns from whose values secrets were removed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     redacted: BTreeSet<String>,
-    /// Columns that the database computes, whose values are left out.
+    /// Columns that only the database can compute.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     generated: Vec<GeneratedColumn>,
     #[serde(skip)]
@@ -219,15 +219,18 @@ impl PersonalData {
             let Some(rule) = rule else { continue };
             let mut secrets =
                 Secrets::new(&search.schema, &model, &stored.map, references, table, rule);
+            let mut formulas = search.schema.formulas(&table.description);
+            let widened = search.schema.describe(table.index, &formulas.table);
             let is_shown = |column: &usize| {
-                !table.columns[*column].is_rowid
+                !widened.columns[*column].is_rowid
                     && !secrets.columns.contains(column)
                     && (self.scope == Scope::All || rule.provided.contains(column))
             };
-            let (columns, mut rows): (Vec<usize>, _) = (
-                (0..table.columns.len()).filter(is_shown).collect(),
-                Vec::new(),
-            );
+            let columns: Vec<usize> = (0..widened.columns.len()).filter(is_shown).collect();
+            let stored_columns =
+                &columns[..columns.partition_point(|&at| at < table.columns.len())];
+
+            let mut rows = Vec::new();
             Search::read(&mut search.input, &found.graph, table, wanted, |_, row| {
                 self.size += size_in_files(row.line);
                 memory::check(self.size).map_err(|cause| {
@@ -239,25 +242,31 @@ impl PersonalData {
                         .value(column)?
                         .and_then(|value| Language::of(&value.text));
                 }
-                for &column in columns
-                    .iter()
-                    .filter(|&&at| holds_large_object(&table.columns[at]))
-                {
-                    add_large_objects(row, column, &mut objects)?;
+
+                // A formula reads only what the person gets, so it shows no secret.
+                let mut values = vec![None; table.columns.len()];
+                for &column in stored_columns {
+                    if holds_large_object(&table.columns[column]) {
+                        add_large_objects(row, column, &mut objects)?;
+                    }
+                    values[column] = secrets.value(row, column)?;
                 }
-                let value = |&column: &usize| {
-                    Ok(secrets
-                        .value(row, column)?
-                        .map(|value| typed(value, &table.columns[column].domain)))
-                };
-                rows.push(
-                    columns
-                        .iter()
-                        .map(value)
-                        .collect::<Result<_, PrivacyError>>()?,
-                );
+                formulas.complete(&mut values);
+
+                let shown = columns.iter().map(|&column| {
+                    let value = values[column].take()?;
+                    Some(typed(value, &widened.columns[column].domain))
+                });
+                rows.push(shown.collect());
                 Ok(())
             })?;
+
+            let mut generated = search
+                .schema
+                .generated_columns(&table.description.name, &table.description.columns);
+            generated.retain(|column| {
+                self.scope == Scope::All && formulas.lacking().any(|name| name == column.name)
+            });
             let name = |column: &usize| table.columns[*column].name.clone();
             let redacted = secrets.redacted.iter().map(name);
             // The partitions of a table share a file.
@@ -267,7 +276,7 @@ impl PersonalData {
                 .find(|known| known.database == database && known.table == table.name())
             {
                 Some(known) => {
-                    known.add_partition(table, &columns, rows);
+                    known.add_partition(&widened, &columns, rows);
                     known.redacted.extend(redacted);
                 }
                 None if rows.is_empty() || columns.is_empty() => {}
@@ -275,13 +284,8 @@ impl PersonalData {
                     rows,
                     withheld: secrets.columns.iter().map(name).collect(),
                     redacted: redacted.collect(),
-                    generated: match self.scope {
-                        Scope::All => search
-                            .schema
-                            .generated_columns(&table.description.name, &table.description.columns),
-                        Scope::Provided => Vec::new(),
-                    },
-                    ..TableData::new(database, table, rule, &columns)
+                    generated,
+                    ..TableData::new(database, &widened, rule, &columns)
                 }),
             }
         }
