@@ -15,19 +15,25 @@ import { duration, size, t } from './text.js';
 const POLL_MS = 300;
 
 /**
- * Returns the job when it is done, and throws its failure otherwise.
+ * Returns the job when it has ended.
  * @param {Job} job
  * @param {(job: Job) => void} [observe]
  * @returns {Promise<Job>}
  */
-export async function finish(job, observe) {
+export async function follow(job, observe) {
   while (!job.finished) {
     observe?.(job);
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     job = await read(path`/jobs/${job.id}`);
   }
-  if (job.state !== 'done') throw Object.assign(new Error(t('Cancelled')), job.failure);
   return job;
+}
+
+/** Returns the job when it is done, and throws its failure otherwise. @type {typeof follow} */
+export async function finish(job, observe) {
+  const ended = await follow(job, observe);
+  if (ended.state !== 'done') throw Object.assign(new Error(t('Cancelled')), ended.failure);
+  return ended;
 }
 
 /** Shows the step of a job. `waiting` names the step until the job reports one. @param {Job} job @param {string} [waiting] */

@@ -4,7 +4,7 @@ import { openDialog } from '../actions.js';
 import { call } from '../api.js';
 import { button, consequences, part, sentences, warning } from '../components.js';
 import { h } from '../patch.js';
-import { finish, jobWarnings } from '../jobs.js';
+import { finish, follow, jobWarnings } from '../jobs.js';
 import { t } from '../text.js';
 import { choose } from '../view.js';
 import { mismatch, personFields, personOf } from './person.js';
@@ -19,7 +19,12 @@ import { mismatch, personFields, personOf } from './person.js';
 const ERASING_ACTIONS = ['erase', 'delete', 'overwrite', 'overwrite_needed', 'unlink'];
 
 /** @param {Person} person @param {boolean} isDryRun */
-const erase = async (person, isDryRun) => finish(await call('POST', '/requests/erasures', { ...person, dry_run: isDryRun }));
+async function erase(person, isDryRun) {
+  const job = await follow(await call('POST', '/requests/erasures', { ...person, dry_run: isDryRun }));
+  // The result of an incomplete erasure says what is gone, and its warnings what remains.
+  return totalsOf(job) ? job : finish(job);
+}
+
 /** @param {Job} job */
 const totalsOf = ({ results }) => /** @type {Totals} */ (results?.find(({ type }) => ['subject_erased', 'subject_would_erase'].includes(type)));
 

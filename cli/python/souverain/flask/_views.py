@@ -201,8 +201,10 @@ class Views:
         except TimeoutError:
             return pages.waiting("erasure.running", ".erasure")
         except JobFailed as error:
-            forget("preview", "erasure")
-            return pages.failure(error, "erasure.failed")
+            if error.code != "incomplete":
+                forget("preview", "erasure")
+                return pages.failure(error, "erasure.failed")
+            erasure = Erasure(error.job)
         except Error as error:
             log(error)
             return pages.message("erasure.unknown", 503 if is_down(error) else 502, link=Link(".erasure"))

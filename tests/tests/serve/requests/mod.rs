@@ -287,7 +287,8 @@ fn errors_and_warnings_name_neither_the_person_nor_a_file() {
         "app/clinics.db",
         "DROP TRIGGER guard; CREATE TABLE later (text)",
     );
-    let job = host.erase(&token, &format!("{LOU},'tenant':'north'"), "done");
+    let job = host.erase(&token, &format!("{LOU},'tenant':'north'"), "failed");
+    assert_eq!(job["reason"], "incomplete");
     assert_eq!(result(&job, "subject_erased")["closed"], false);
     assert!(
         job["results"].to_string().contains("request 2 stays open"),

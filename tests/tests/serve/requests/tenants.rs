@@ -134,7 +134,7 @@ fn rows_that_stay_in_the_tenant_are_not_called_erased() {
     );
     let application = host.open_to_application();
     let north = host.token("north", "subject read");
-    let job = host.erase(&north, KIM, "done");
+    let job = host.erase(&north, KIM, "failed");
     assert_eq!(
         steps(&job),
         ["erase 1 members", "keep 1 users", "erase 1 visits"]

@@ -116,7 +116,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         }
     };
 
-    // These warnings do not fail the job: its result says whether the request stays open, and has the download.
+    // These warnings fail neither a dry run nor an export: the application still needs the steps, or the download.
     let reporter = &session.reporter;
     let (result, warnings) = reporter.counting_anew(|| reporter.holding_warnings(answer));
     reporter.counting_anew(|| options.pass_on(session, &warnings, &censor, on_event))?;

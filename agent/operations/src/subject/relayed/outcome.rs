@@ -104,10 +104,18 @@ impl Outcome {
             (&a.database, &a.table, &a.action).cmp(&(&b.database, &b.table, &b.action))
         });
         (self.steps.iter()).try_for_each(|step| on_event(Event::Step(step)))?;
-        if !self.dry_run {
-            return on_event(Event::Erased(&self.erased));
+        if self.dry_run {
+            self.erased.closed = !stays_open(warnings);
+            return on_event(Event::WouldErase(&self.erased));
         }
-        self.erased.closed = !stays_open(warnings);
-        on_event(Event::WouldErase(&self.erased))
+
+        on_event(Event::Erased(&self.erased))?;
+        if stays_open(warnings) || (self.erased.found && !self.erased.closed) {
+            return Err(
+                Error::incomplete("the erasure has left data, so its request stays open")
+                    .with_hint("the warnings of the job say what remains"),
+            );
+        }
+        Ok(())
     }
 }
