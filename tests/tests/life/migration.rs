@@ -14,15 +14,21 @@ impl Life {
         );
         self.expect_arrival_without("leads");
         self.expect_alarm();
-        let decided = format!("{MAP}leads = 'operator'");
-        self.world
-            .sandbox
-            .write("map.toml", decided.replace("fraud_score", "rating"));
+
+        // A deployment brings back the map without the decisions.
+        self.world.ok(SERVER, "plan accept nightly --yes");
+        self.world.sandbox.write("map.toml", MAP);
+        assert!(!self.world.succeeds(SERVER, "run nightly"));
+        self.expect_no_harm();
+
+        self.world.ok(SERVER, "plan accept nightly --yes");
         self.healthy_night();
         self.expect_calm(1);
 
         self.alter("DROP TABLE leads; ALTER TABLE tenants RENAME rating TO fraud_score");
-        self.world.sandbox.write("map.toml", decided);
+        self.world
+            .sandbox
+            .write("map.toml", format!("{MAP}leads = 'operator'"));
         self.healthy_day();
         self.world.sandbox.write("map.toml", MAP);
     }

@@ -6,7 +6,11 @@
 use std::path::{Path, PathBuf};
 
 use connectors::SourceOptions;
-use owners::{map::Map, subset::Request, tenant};
+use owners::{
+    map::{Map, Seen},
+    subset::Request,
+    tenant,
+};
 use tables::database::Database;
 
 use super::{Options, TenantOptions, last_round};
@@ -70,11 +74,13 @@ impl Options {
             let text =
                 tenant::draft_for_plan(&mut *database, example, Some(&path), &session.progress)?;
 
+            let drafted = Map::parse(&text, &path)?;
+            let seen = drafted.seen.clone().unwrap_or_default();
             let mut proposed = request.map.clone();
-            proposed.extend(Map::parse(&text, &path)?);
+            proposed.extend(drafted);
             Ok(Proposal {
                 decisions: proposed.decisions_since(&request.map),
-                seen: proposed.seen.unwrap_or_default().to_toml(),
+                seen,
                 path,
                 text,
             })
@@ -86,8 +92,22 @@ pub(crate) struct Proposal {
     pub(crate) path: PathBuf,
     pub(crate) text: String,
     pub(crate) decisions: Vec<String>,
-    /// New text of the file [`SEEN`].
-    pub(crate) seen: String,
+    /// The list in `text`.
+    pub(crate) seen: Seen,
+}
+
+/// Removes the tables that a map no longer lists from the file [`SEEN`].
+///
+/// That file gains nothing from an acceptance. A deployment can bring back the earlier map, and what only the new one withholds must then wait again.
+pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(), Error> {
+    let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
+    let Some(mut kept) = kept.and_then(|map| map.seen) else {
+        return Ok(());
+    };
+
+    kept.tables
+        .retain(|name, _| listed.tables.contains_key(name));
+    plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
 }
 
 impl TenantOptions {

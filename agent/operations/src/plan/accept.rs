@@ -2,13 +2,10 @@
 
 use std::{fs, path::Path};
 
-use super::{
-    edit::{in_form_of, write},
-    state,
-};
+use super::edit::{in_form_of, write};
 use crate::{
     Error, Session,
-    export::plan_map::{Proposal, SEEN},
+    export::plan_map::{self, Proposal},
 };
 
 /// Change of a map that is proposed, but not written.
@@ -61,13 +58,7 @@ impl Acceptance {
         }
         write(path, &in_form_of(path, &self.proposal.text))?;
 
-        // Without this, a deployment of the map without its list would bring the old one back.
-        state::keep(
-            &session.home()?,
-            &self.plan,
-            SEEN,
-            self.proposal.seen.as_bytes(),
-        )
+        plan_map::forget_dropped(&session.home()?, &self.plan, &self.proposal.seen)
     }
 }
 
