@@ -131,6 +131,22 @@ fn the_export_of_a_person_has_generated_columns_but_no_secret_in_them() {
 }
 
 #[test]
+fn a_polymorphic_key_needs_its_type_to_lead_to_persons() {
+    let app = App::new(&format!(
+        "{USERS} CREATE TABLE extras (id INTEGER PRIMARY KEY, item_type TEXT, item_id INT, body TEXT);
+        INSERT INTO notes VALUES (7, 8, 'his'); INSERT INTO extras VALUES (1, 'Principal', 7, 'hers'), (2, 'Note', 7, 'his');"
+    ));
+    let map = "subject map sqlite:app.db --reference extras.item_id=users.id";
+    app.sql("INSERT INTO extras VALUES (3, 'Gadget', 7, 'its')");
+    app.run(map).failed(2, "no single type");
+
+    app.sql("DELETE FROM extras WHERE id = 3");
+    app.ok(map);
+    app.ok(ERASE);
+    assert_eq!(app.sql("SELECT body FROM extras"), "his");
+}
+
+#[test]
 fn the_uploads_in_the_map_of_the_home_are_erased() {
     let app = App::new(USERS);
     let map = app.ok("--quiet subject map sqlite:app.db");

@@ -10,7 +10,7 @@ use super::{
     guess::can_be_key,
     names::{entity, names_person, words},
 };
-use crate::{PrivacyError, input::Input, map::DeclaredReference};
+use crate::{PrivacyError, Problem, input::Input, map::DeclaredReference};
 
 /// Maximum number of types in one column. A column with more holds something else.
 const TYPES_MAX: usize = 2000;
@@ -37,6 +37,44 @@ pub(crate) struct TypeInUse {
 }
 
 impl<'a> Model<'a> {
+    /// Returns the references for a column that the operator has linked to a key.
+    ///
+    /// The key of a polymorphic pair gets one for each type that can mean that table. Without a type, it would also lead there from
+    /// the rows of other things with the same id.
+    pub fn declare(
+        &self,
+        input: &mut Input<'_>,
+        from: &str,
+        to: &str,
+    ) -> Result<Vec<DeclaredReference>, PrivacyError> {
+        let reference = DeclaredReference::new(from.to_owned(), to.to_owned());
+        let (table, column) = self.index.schema.find_column(from)?[0];
+        let key = (self.first(table).index, column);
+        let Some(&type_column) = self.pairs.get(&key) else {
+            return Ok(vec![reference]);
+        };
+
+        let parent = self.first(self.index.schema.find_column(to)?[0].0).index;
+        let types = self.read_pairs(input, &[key])?;
+        let naming = |parent| types.iter().filter(move |one| one.parent == parent);
+        let mut fitting: Vec<&TypeInUse> = naming(Some(parent)).collect();
+        if fitting.is_empty() && naming(None).count() == 1 {
+            fitting.extend(naming(None));
+        }
+
+        let type_name = &table.columns[type_column].name;
+        if fitting.is_empty() {
+            return Err(Problem::new(
+                format!("{from} refers to the table that {type_name} names, and no single type means {to}"),
+                format!("write a [[reference]] with `when = {{ {type_name} = \"TYPE\" }}` into the map, and `via` under [personal.{}]", table.name()),
+            ).into());
+        }
+        let typed = fitting
+            .iter()
+            .map(|one| reference.clone().only_when(type_name, &one.value));
+        Ok(typed.collect())
+    }
+
     /// Reads the types of the pairs with these keys.
     pub(crate) fn read_pairs(
         &self,

@@ -200,7 +200,12 @@ impl StoredMap {
             stored.edit(|document| document["personal"][&name] = Item::None)?;
         }
 
-        let (named, mut added) = stored.decide(&schema, decisions)?;
+        let mut references = Vec::new();
+        for (from, to) in &decisions.references {
+            let model = Model::read(&mut input, &schema, &stored.map)?;
+            references.extend(model.declare(&mut input, from, to)?);
+        }
+        let (named, mut added) = stored.decide(&schema, decisions, references)?;
         let model = Model::read(&mut input, &schema, &stored.map)?;
         let proposal = propose(&stored.map, &schema, &model, &named, Records::OfTenants)?;
         let tenant = model.tenant().filter(|_| stored.map.tenant.is_none());
@@ -341,7 +346,12 @@ impl StoredMap {
     }
 
     /// Adds the operator's decisions. Returns the named columns by table, and the tables that are now classified.
-    fn decide(&mut self, schema: &Schema, decisions: &Decisions) -> Result<Decided, PrivacyError> {
+    fn decide(
+        &mut self,
+        schema: &Schema,
+        decisions: &Decisions,
+        references: Vec<DeclaredReference>,
+    ) -> Result<Decided, PrivacyError> {
         let left = unclassified(&self.map, schema);
         let classified = |name: &str| {
             failure(
@@ -381,8 +391,9 @@ impl StoredMap {
             };
             columns.push(table.columns[column].name.clone());
         }
-        let references: Vec<_> = (decisions.references.iter().cloned())
-            .map(|(from, to)| (DeclaredReference::new(from, to), String::new()))
+        let references: Vec<_> = references
+            .into_iter()
+            .map(|own| (own, String::new()))
             .collect();
         // The file will not have these lines if they are wrong.
         let given = Map {
