@@ -198,12 +198,13 @@ impl<'a> Model<'a> {
 
     /// Returns true for a column such as `shop_id`, `created_by` or `tenant`.
     pub(crate) fn may_name_owner(&self, table: &Table, column: usize) -> bool {
-        let words = names::words(&table.columns[column].name);
+        let name = &table.columns[column].name;
+        let first = names::words(name).into_iter().next();
+        let names_group = first.is_some_and(|word| has_word(names::GROUPS, &word))
+            && !purposes::ends_with(name, &["size", "count"]);
         let has_name = purposes::looks_like_key(table, column)
             || names::names_person(table, column)
-            || words
-                .first()
-                .is_some_and(|word| has_word(names::GROUPS, word));
+            || names_group;
         has_name && !self.is_external(table, column)
     }
 
@@ -223,7 +224,7 @@ impl<'a> Model<'a> {
         });
 
         let is_event = !types.is_empty() && purposes::is_log(table);
-        (has_only_links || purposes::limits_audience(names::short_name(table)))
+        (has_only_links || purposes::lists_audiences(table))
             && !purposes::is_annotation(table)
             && !is_event
     }

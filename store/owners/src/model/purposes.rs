@@ -2,7 +2,7 @@
 
 use tables::{schema::Table, values::TypeKind};
 
-use super::names::{short_name, singular, words};
+use super::names::{short_name, singular, snake, words};
 
 /// Words in the names of tables or columns with credentials that can open the operator's service.
 const LIVE: &[&str] = &[
@@ -162,6 +162,24 @@ const AUDIENCES: &[&str] = &[
     "whitelist",
 ];
 
+/// Further such words in the names of columns, as in `for_account` and `min_plan`.
+const CONDITIONS: &[&str] = &["draft", "for", "plan", "tier"];
+
+/// Last words for columns that only describe their row, whatever words precede them.
+const DESCRIPTIONS: &[&str] = &[
+    "count",
+    "description",
+    "label",
+    "name",
+    "note",
+    "size",
+    "title",
+    "url",
+];
+
+/// Last words for rows that a person saves for herself, and may share.
+const SAVED_VIEWS: &[&str] = &["dashboard", "filter", "macro", "query", "search", "view"];
+
 /// Last words in the names of columns that refer to a row.
 const KEY_ENDINGS: &[&str] = &["id", "uuid", "guid", "fk", "by"];
 
@@ -217,9 +235,22 @@ pub(crate) fn names_editor(column: &str) -> bool {
     has_any(column, &acts) && has_any(column, &["by"])
 }
 
-/// Returns true for a column such as `visible_to` or `is_private`, and for a table such as `shares`.
-pub(crate) fn limits_audience(name: &str) -> bool {
-    has_any(name, AUDIENCES)
+/// Returns true for a column such as `visible_to` or `is_private`.
+pub(crate) fn limits_audience(column: &str) -> bool {
+    let is_flag = ["secret", "is_secret"].contains(&&*snake(column));
+    (is_flag || has_any(column, AUDIENCES) || has_any(column, CONDITIONS))
+        && !ends_with(column, DESCRIPTIONS)
+}
+
+/// Returns true for a table such as `shares`.
+pub(crate) fn lists_audiences(table: &Table) -> bool {
+    has_any(short_name(table), AUDIENCES)
+}
+
+/// Returns true for a table such as that of saved searches, if each row says who may see it.
+pub(crate) fn has_private_views(table: &Table) -> bool {
+    let mut columns = table.columns.iter();
+    ends_with(short_name(table), SAVED_VIEWS) && columns.any(|own| limits_audience(&own.name))
 }
 
 /// Returns true for the operator's judgement of a tenant. Outside the `central` tables of tenants and persons, most notes are the tenant's.

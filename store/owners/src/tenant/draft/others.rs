@@ -174,6 +174,33 @@ impl Drafter<'_> {
             && self.edges.from(at).all(|edge| is_plain(edge.parent))
     }
 
+    /// Says what the parts are that nothing points to. If rows of tenants use them in another way, they are no orphans.
+    fn explain_loose_parts(&mut self, table: &Table, line: &OwnerLine) -> Missing {
+        let uses_loose_part = |edge: &&Edge| {
+            let mut labels = self.labels.along(edge);
+            edge.child != table.index
+                && labels.any(|(child, parent)| child != NULL && parent == NULL)
+        };
+        let users = self.edges.to(table.index).filter(uses_loose_part);
+        let users: Vec<String> = users.map(|edge| self.label(edge)).collect();
+        if users.is_empty() {
+            return Missing::Orphaned;
+        }
+
+        let text = format!(
+            "{} uses rows of no tenant. If each tenant may have those that it uses:",
+            users.join(", ")
+        );
+        let wider = OwnerLine {
+            part_of: [line.part_of.clone(), users].concat(),
+            joint: true,
+            missing: Some(Missing::Operator),
+            ..line.clone()
+        };
+        self.ask(Topic::Stays, table, &text, Some(wider));
+        Missing::Operator
+    }
+
     /// Says what the rows without a tenant mean. The children of such rows need no entry.
     pub(super) fn explain_missing(&mut self) {
         let mut may_be_built_in = BTreeSet::new();
@@ -239,7 +266,7 @@ impl Drafter<'_> {
                         || self.owner(edge.parent) == Some(Owner::Everybody)
                 });
             line.missing = if !line.part_of.is_empty() {
-                Some(Missing::Orphaned)
+                Some(self.explain_loose_parts(table, &line))
             } else if is_optional && (has_person || self.accounts.contains(&at)) {
                 Some(Missing::Personal)
             } else if nulls > 0 || (is_optional && purposes::is_log(table)) {
@@ -256,6 +283,7 @@ impl Drafter<'_> {
                     .remarks
                     .insert(at, "built in only where its parent is".to_owned());
             } else if line.missing == Some(Missing::Operator)
+                && line.part_of.is_empty()
                 && !purposes::is_log(table)
                 && !self.held.contains_key(&at)
             {

@@ -402,9 +402,10 @@ impl Drafter<'_> {
                         || (self.is_account(way) && !self.is_account(other) && !way.is_typed())
                 })
         };
+        let is_private = purposes::is_private(table) || purposes::has_private_views(table);
         let has_person = self.edges.from(at).any(|edge| {
             self.is_private_link(edge)
-                && (edge.is_required || (edge.source > Source::Map && purposes::is_private(table)))
+                && (edge.is_required || (edge.source > Source::Map && is_private))
         });
         let is_loose = line.column.is_none()
             && line.part_of.is_empty()
@@ -468,7 +469,7 @@ impl Drafter<'_> {
                 "its name suggests your notes about tenants".to_owned(),
             ))
         } else {
-            (has_person && (is_loose || purposes::is_private(table))).then(|| {
+            (has_person && (is_loose || is_private)).then(|| {
                 (
                     Owner::Person,
                     "its rows may be private to a person".to_owned(),
