@@ -21,7 +21,7 @@ use crate::{context::Context, output::Lines};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    options: diff::InputOptions,
+    options: diff::Options,
 }
 
 #[derive(Serialize)]
@@ -58,7 +58,7 @@ impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let mut lines = Lines::new(&context.ui);
         let Report { count, equal, .. } =
-            diff::run_inputs(context, &self.options, &mut |event| match event {
+            diff::run(context, &self.options, &mut |event| match event {
                 Event::Stream(diff) => lines.flush().and_then(|()| print(context, diff)),
                 Event::File(diff, entries) => print_file(&mut lines, diff, entries),
                 Event::Rows(diff, rows) => print_rows(context, diff, rows),

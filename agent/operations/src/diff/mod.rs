@@ -15,13 +15,13 @@ use self::rows::RowCounter;
 use crate::{
     Error, Session,
     erasures::ErasureOptions,
-    input::{KeyOptions, SnapshotInput, SnapshotRef},
+    input::{KeyOptions, SnapshotInput},
     place::PlaceOptions,
 };
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
-pub struct InputOptions {
+pub struct Options {
     /// Earlier snapshot (see `souverain list --help`), a CAR file, or a download of the portal
     #[arg(value_name = "OLD")]
     pub before: SnapshotInput,
@@ -36,40 +36,14 @@ pub struct InputOptions {
     pub erasures: ErasureOptions,
 }
 
-impl InputOptions {
-    pub fn new(before: SnapshotInput, after: SnapshotInput) -> Self {
+impl Options {
+    pub fn new(before: impl Into<SnapshotInput>, after: impl Into<SnapshotInput>) -> Self {
         Self {
-            before,
-            after,
+            before: before.into(),
+            after: after.into(),
             keys: KeyOptions::default(),
             place: PlaceOptions::default(),
             erasures: ErasureOptions::default(),
-        }
-    }
-}
-
-#[derive(Clone, Debug, clap::Args)]
-#[non_exhaustive]
-pub struct Options {
-    /// Earlier snapshot (see `souverain list --help`)
-    #[arg(value_name = "OLD_CID")]
-    pub before: SnapshotRef,
-    /// Later snapshot (see `souverain list --help`)
-    #[arg(value_name = "NEW_CID")]
-    pub after: SnapshotRef,
-    #[command(flatten)]
-    pub keys: KeyOptions,
-    #[command(flatten)]
-    pub place: PlaceOptions,
-}
-
-impl Options {
-    pub fn new(before: SnapshotRef, after: SnapshotRef) -> Self {
-        Self {
-            before,
-            after,
-            keys: KeyOptions::default(),
-            place: PlaceOptions::default(),
         }
     }
 }
@@ -92,24 +66,10 @@ pub struct Report {
     pub equal: usize,
 }
 
-/// Compares two snapshots of the home or of a holder. [`run_inputs`] also takes files.
+/// Compares two snapshots without their erased persons. Files need no home.
 pub fn run(
     session: &Session,
     options: &Options,
-    on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
-) -> Result<Report, Error> {
-    let inputs = InputOptions {
-        keys: options.keys.clone(),
-        place: options.place.clone(),
-        ..InputOptions::new(options.before.clone().into(), options.after.clone().into())
-    };
-    run_inputs(session, &inputs, on_event)
-}
-
-/// Compares two snapshots without their erased persons. Files need no home.
-pub fn run_inputs(
-    session: &Session,
-    options: &InputOptions,
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<Report, Error> {
     options.erasures.check()?;
