@@ -16,6 +16,7 @@ import { isBoolean, isText, listOf, objectOf, optional, tableOf } from './shape.
  * @property {string[]} [via]
  * @property {string[]} [about]
  * @property {string[]} [personalVia]
+ * @property {string} [personalWithout]
  * @property {Record<string, string[]>} [tenantsWhen]
  * @property {boolean} [shared]
  * @property {'delete' | 'overwrite' | 'keep'} [erase]
@@ -49,7 +50,7 @@ const isPersonalTable = objectOf({
   ...each('identifiers via about personal-via provided hidden overwrite', names),
   'tenants-when': optional(tableOf(listOf(isText))),
   ...each('shared names-owner', optional(isBoolean)),
-  ...each('verified language purpose ground until since', optional(isText)),
+  ...each('verified language purpose ground until since personal-without', optional(isText)),
   ...each('descriptions replacements', optional(tableOf(isText))),
   erase: optional((how) => ['delete', 'overwrite', 'keep'].includes(how)),
   years: optional((years) => typeof years === 'bigint' && years >= 0n && years < 256n),
@@ -70,14 +71,17 @@ export function parseMap(text) {
   /** @type {any} */
   let map;
   try {
-    map = parse(text, { integersAsBigInt: true });
+    // A stored entry can have this key after a mark.
+    map = parse(text.replaceAll('\n#+ personal-without = ', '\npersonal-without = '), { integersAsBigInt: true });
   } catch {
     // The message of the parser would quote the map.
   }
   if (!isMap(map)) throw new ErasureError('later-version', 'the map of an erasure is malformed, or needs a later reader');
   const { reference = [], personal = {}, 'not-personal': notPersonal = [], framework = [], 'not-tenant': notTenant = [], tenant } = map;
   /** @type {[string, PersonalTable][]} */
-  const rules = Object.entries(personal).map(([name, rule]) => [name, { ...rule, personalVia: rule['personal-via'], tenantsWhen: rule['tenants-when'] }]);
+  const rules = Object.entries(personal).map(([name, rule]) => [name, {
+    ...rule, personalVia: rule['personal-via'], personalWithout: rule['personal-without'], tenantsWhen: rule['tenants-when'],
+  }]);
   return { references: reference, personal: rules, notPersonal, framework, notTenant, tenant };
 }
 

@@ -12,7 +12,9 @@ import { resolveReferences, tablesOf } from './references.js';
  * @typedef {object} Rule
  * @property {number[]} identifiers
  * @property {number[]} via
+ * @property {number[]} about
  * @property {number[]} personalVia
+ * @property {number} [personalWithout]
  * @property {[number, string[]][]} tenantsWhen values of the tenants in a table whose other rows are persons
  * @property {boolean} isShared
  * @property {PersonalTable['erase']} treatment absent if an erasure leaves the rows of a shared table alone
@@ -140,6 +142,8 @@ function adapt(declared, table, references) {
   return {
     identifiers: positions(identifiers),
     via: positions(via).filter(refers),
+    about: positions(declared.about).filter(refers),
+    personalWithout: positions(declared.personalWithout ? [declared.personalWithout] : [])[0],
     // Without one of its owners, the row of a tenant could seem to be personal.
     personalVia: owners.length === personalVia.length ? owners : [],
     tenantsWhen: when.every(([column]) => column >= 0) ? when : [],

@@ -91,18 +91,40 @@ export async function find(search, person) {
   const { graph, own, naming } = found;
   await trace(found, person);
   for (const [table, positions] of matches.roots) positions.forEach((position) => own.add(graph.number({ table, position })));
-  found.private = findPrivate(found, own);
-  addAll(own, [...found.private, ...found.orphans]);
+  const roots = new Set(own);
+  addAll(own, found.orphans);
   for (const { columns, ...located } of matches.naming) {
     const row = graph.number(located);
     if (graph.parents(row).some(({ reference }) => rules.isVia(reference))) naming.set(row, columns);
     else own.add(row);
   }
   graph.spread(own, (reference) => rules.isVia(reference));
+
+  addAll(roots, await withoutTenant(found));
+  found.private = findPrivate(found, roots);
+  addAll(own, [...roots, ...found.private]);
+  graph.spread(own, (reference) => rules.isVia(reference));
   own.forEach((row) => naming.delete(row));
   if (tenants.isLimited) await limit(found, person);
   found.unused = findUnused(found);
   return found;
+}
+
+/**
+ * Returns her rows in the tables with `personal-without`.
+ * @param {Found} found
+ */
+async function withoutTenant({ database, graph, rules, own }) {
+  /** @type {number[]} */
+  const rows = [];
+  for (const [table, { about, personalWithout }] of rules.byTable) {
+    if (personalWithout === undefined) continue;
+    await database.scan(table, (row) => {
+      const isHers = graph.parents(graph.number(row)).some((one) => own.has(one.row) && one.reference.child.columns.some((column) => about.includes(column)));
+      if (isHers && row.text(personalWithout) === null) rows.push(graph.number(row));
+    });
+  }
+  return rows;
 }
 
 /**

@@ -130,6 +130,17 @@ test('leaves a person out of each delivery that has the person as a row of anoth
   assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [2, 0]]);
 });
 
+test('leaves out her rows without a tenant, also those that were gone before the erasure', async () => {
+  const service = new Service(`CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, '${ALICE}'), (2, 'bob@example.org');
+    CREATE TABLE lists (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, org_id INT);
+    INSERT INTO lists VALUES (1, 1, NULL), (2, 1, NULL), (3, 1, 5), (4, 2, NULL)`);
+  service.setMap(`tenant = ''\npersonal.users.identifiers = ['email']\npersonal.lists = { about = ['user_id'], personal-without = 'org_id' }`);
+  const car = service.snapshot();
+  service.sql('DELETE FROM lists WHERE id = 1');
+  service.erase(ALICE);
+  assert.equal((await service.compare(car)).lines.lists.length, 2);
+});
+
 test('leaves out the private rows of a person who shares her table with tenants', async () => {
   for (const scope of [['--all-tenants'], ['--tenant', 'users.id=1']]) {
     const service = new Service(`

@@ -63,8 +63,7 @@ impl Found {
             .spread(&mut self.own, |child| map.is_via(child.reference))
     }
 
-    /// Returns her rows in the tables with `personal-without`. The references to the person get their keys, because the browser
-    /// reader finds them in no other way.
+    /// Returns her rows in the tables with `personal-without`. The references to the person get their keys.
     fn without_tenant(&mut self, search: &mut Search<'_>) -> Result<RowSet, PrivacyError> {
         let mut linked = RowSet::default();
         for row in self.own.iter() {

@@ -19,9 +19,8 @@ use owners::{
 
 const KNOWN_KEYS: &str = "database variable tenant not-tenant shared exclude framework reference secret not-secret open \
                           personal not-personal files";
-/// Start of a line that older releases would refuse, and the comment in its place.
-const LATER_RULE: &str = "\npersonal-without = ";
-const HIDDEN_RULE: &str = "\n#+ personal-without = ";
+/// Form that `personal-without` can have in a stored entry.
+const MARKED_RULE: &str = "\n#+ personal-without = ";
 
 /// Returns the text for an entry. If the search is limited, the references in it give each row the same tenant as the owners.
 pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, PrivacyError> {
@@ -29,13 +28,7 @@ pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, 
     let count = keys.len();
     keys.retain(|key, _| has_word(KNOWN_KEYS, key));
     let map = &stored.map;
-    if keys.len() == count
-        && stored.plan.is_none()
-        && map
-            .personal
-            .values()
-            .all(|rule| rule.personal_without.is_none())
-    {
+    if keys.len() == count && stored.plan.is_none() {
         return Ok(stored.text.clone());
     }
     let ownership = search
@@ -64,11 +57,13 @@ pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, 
             rule["tenants-when"] = json!(line.when);
         }
     }
-    Ok(to_text(&keys)?.replace(LATER_RULE, HIDDEN_RULE))
+    to_text(&keys)
 }
 
 pub(super) fn decode(text: &str) -> Result<Map, PrivacyError> {
-    Ok(from_toml(&text.replace(HIDDEN_RULE, LATER_RULE))?)
+    Ok(from_toml(
+        &text.replace(MARKED_RULE, "\npersonal-without = "),
+    )?)
 }
 
 /// Returns TOML with a line for each key of a rule.
