@@ -1,4 +1,4 @@
-//! Carries earlier cosignatures in a bundle, as comments in the sender's policy. Earlier readers refuse any new member or block.
+//! Carries earlier cosignatures in a bundle, as comments in the sender's policy.
 
 use std::collections::BTreeMap;
 

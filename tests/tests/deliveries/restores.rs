@@ -227,7 +227,7 @@ fn bundle_returns_the_entries_and_the_operator_repeats_a_lost_revocation() {
     service.go_back(&ALL);
     service.hide_copy();
     service.restart_for(&[&acme]);
-    // A node of an earlier release sends only this.
+    // The node only claims a longer log.
     let size: u64 = newest
         .lines()
         .nth(1)

@@ -1,4 +1,4 @@
--- Tables that a database of an earlier release lacks. Such a release ignores them, so the version stays.
+-- Tables that a stored database of the same version can lack.
 
 CREATE TABLE IF NOT EXISTS erased_accounts (
     json TEXT NOT NULL,
