@@ -303,7 +303,7 @@ check_manifest() {
         case $line:$word in
             1:souverain)
                 case "$a $b $c" in
-                    'manifest 2 ') ;;
+                    'manifest 2 ' | 'manifest 3 ') ;;
                     *) die 'the snapshot has another format version' 'use the recover.sh of this snapshot' ;;
                 esac
                 ;;

@@ -18,11 +18,15 @@ pub const RECOVER_SH: &str = include_str!("../recover/recover.sh");
 /// Instructions for restoring a snapshot.
 pub const RECOVER_MD: &str = include_str!("../recover/RECOVER.md");
 
-/// SHA-256 hashes of the texts that earlier versions put into snapshots of the current format.
-const EARLIER_SCRIPTS: [&str; 1] =
-    ["fdbd9480f74d8d5acd3c7246b1a89f5eb9a8ee343bca90e2005daf82e26565f7"];
-const EARLIER_INSTRUCTIONS: [&str; 1] =
-    ["20de6ace48b6493b944166ef2a86f830f2302e15bc70d0b11d279f87007a49e4"];
+/// SHA-256 hashes of the texts that earlier versions put into snapshots of versions 2 and 3.
+const EARLIER_SCRIPTS: [&str; 2] = [
+    "d341c5643c5fb7ea9e39cf625d15b081d38f597e593a5c01a7342ddf32b111d5",
+    "fdbd9480f74d8d5acd3c7246b1a89f5eb9a8ee343bca90e2005daf82e26565f7",
+];
+const EARLIER_INSTRUCTIONS: [&str; 2] = [
+    "cf2c186b4755c238b9c5a33fd534955808ad3edf008047a450146c465143cafc",
+    "20de6ace48b6493b944166ef2a86f830f2302e15bc70d0b11d279f87007a49e4",
+];
 
 /// Returns the constant files of a snapshot as blocks, in the order of their names.
 #[must_use]
@@ -33,7 +37,7 @@ pub fn blocks() -> [(&'static str, Block); 2] {
     ]
 }
 
-/// Returns true if this or an earlier version puts this file into snapshots of the current format.
+/// Returns true if this or an earlier version puts this file into snapshots of versions 2 and 3.
 #[must_use]
 pub fn is_own(name: &str, cid: &Cid) -> bool {
     let (text, earlier) = match name {

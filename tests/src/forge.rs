@@ -16,7 +16,6 @@ use protocol::{
         StreamMeta, TableKeys,
     },
     seal::{Sealed, Sealer},
-    selection::Selection,
     snapshot::{Object, SnapshotParts, assemble},
     unixfs::BuildError,
 };
@@ -227,15 +226,7 @@ pub fn manifest(engine: Engine, streams: Vec<Stream>) -> Manifest {
             key: "ab".repeat(32),
             tags: vec![],
         },
-        sources: vec![SourceMeta {
-            engine,
-            name: "forged".into(),
-            version: None,
-            selection: Selection::default(),
-            warnings: vec![],
-            grants: Vec::new(),
-            dialect: None,
-        }],
+        sources: vec![SourceMeta::new(engine, "forged")],
         streams,
     }
 }

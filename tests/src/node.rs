@@ -96,13 +96,8 @@ impl Source for Rows {
             writer.finish(TAIL)?;
         }
         Ok(SourceMeta {
-            engine: Engine::SQLITE,
-            name: "rows".into(),
-            version: None,
             selection: self.selection.clone(),
-            warnings: vec![],
-            grants: Vec::new(),
-            dialect: None,
+            ..SourceMeta::new(Engine::SQLITE, "rows")
         })
     }
 }

@@ -139,10 +139,10 @@ const CASES: &[Case] = &[
         "a manifest of format 1 with a key",
         3,
         "invalid key or tag",
-        |f| lying(f, "manifest 2", "manifest 1"),
+        |f| lying(f, "manifest 3", "manifest 1"),
     ),
     ("a later manifest", 1, "later format version", |f| {
-        lying(f, "manifest 2", "manifest 3")
+        lying(f, "manifest 3", "manifest 4")
     }),
     ("a later capsule", 1, "later format version", |f| {
         f.capsule = Some("# souverain capsule 2\n".into());
@@ -182,7 +182,7 @@ const CASES: &[Case] = &[
         },
     ),
     ("a manifest that is no frame", 3, "not a zstd frame", |f| {
-        f.manifest_frame = Some(b"souverain manifest 2\n".to_vec());
+        f.manifest_frame = Some(b"souverain manifest 3\n".to_vec());
         honest(f).encode()
     }),
 ];

@@ -51,7 +51,6 @@ pub use self::{
         contents::{Contents, OrphanCheck, Table},
         entries::Promise,
         fingerprint::Fingerprint,
-        omitted::{Omitted, OmittedKind},
         ticket::{Address, Ticket},
     },
     history::History,

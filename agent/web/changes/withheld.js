@@ -1,7 +1,5 @@
 // Reads from a manifest what the provider has left out, which must not look like a change.
 
-import { parseOmission } from '../snapshot/omissions.js';
-
 /** @import { Source } from '../snapshot/types.js' */
 
 const MARKED = /^(?:~[0-9a-f-]*$|withheld-|\\x[0-9a-f]{0,31}[1-9a-f]0*$)/;
@@ -14,7 +12,7 @@ const FILLING_DIGITS_MIN = 6;
 const INTEGER_TOPS = [31n, 32n, 63n].map((bits) => 2n ** bits - 1n);
 const COUNTED_MAX = 1n << 20n;
 /** Rules of a selection that follow from the data. */
-const DERIVED_RULE = /^(?:paths that are not in list|a tenant with blanks)/;
+const DERIVED_RULE = /^paths that are not in list/;
 
 /**
  * Returns true if a text has the form of a random or numbered placeholder. `souverain diff` has the same rule.
@@ -38,10 +36,10 @@ export class Withheld {
 
   /** @param {Source} [source] */
   constructor(source) {
-    this.#omissions = (source?.warnings ?? []).flatMap((warning) => parseOmission(warning) ?? []);
+    this.#omissions = source?.omissions ?? [];
     const { only = [], without = [] } = source?.selection ?? {};
-    this.tenant = only.find((rule) => rule.startsWith('tenant '));
-    const rules = [only, without].map((all) => all.filter((rule) => rule !== this.tenant && !DERIVED_RULE.test(rule)).sort());
+    this.tenant = JSON.stringify(source?.tenant);
+    const rules = [source?.tenant ? [] : only, without].map((all) => all.filter((rule) => !DERIVED_RULE.test(rule)).sort());
     this.selection = JSON.stringify(rules);
     this.choosesTables = rules.flat().some((rule) => !rule.startsWith('other rows'));
   }
@@ -62,7 +60,7 @@ export class Withheld {
   placeholders(table, column) {
     const kinds = this.#omissions.filter(({ name, items }) => name === table && items.includes(column)).map(({ kind }) => kind);
     if (kinds.includes('columns')) return 'all';
-    const isBlanked = this.#omissions.some(({ kind, items }) => kind === 'secrets' && items[0] === `${table}.${column}`);
+    const isBlanked = this.#omissions.some(({ kind, items }) => kind.startsWith('secret') && items[0] === `${table}.${column}`);
     return isBlanked || kinds.includes('columns-of-others') ? 'some' : undefined;
   }
 

@@ -1,6 +1,5 @@
 // Finds the rows that are taken for an erased person's, although they can be those of an earlier holder of her key or identifier.
 
-import { parseOmission } from '../snapshot/omissions.js';
 import { entry, overlaps } from './collections.js';
 import { evidenceOf, keyOf, matchingIdentifiers, tellingColumns } from './person.js';
 
@@ -16,10 +15,10 @@ export class Likeness {
   /** @type {Set<string>} columns, as `TABLE.COLUMN`, whose placeholders differ from every recorded value */
   #withheld;
 
-  /** @param {string[]} warnings of the source */
-  constructor(warnings) {
-    const omissions = warnings.flatMap((text) => parseOmission(text) ?? []).filter(({ kind }) => kind.startsWith('columns'));
-    this.#withheld = new Set(omissions.flatMap(({ name, items }) => items.map((column) => `${name}.${column}`)));
+  /** @param {import('../snapshot/types.js').Omission[]} omissions of the source */
+  constructor(omissions) {
+    const columns = omissions.filter(({ kind }) => kind.startsWith('columns'));
+    this.#withheld = new Set(columns.flatMap(({ name, items }) => items.map((column) => `${name}.${column}`)));
   }
 
   /**

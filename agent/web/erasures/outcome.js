@@ -51,8 +51,8 @@ export class Outcome {
    * @param {number} index
    * @param {Input['sources'][number]} source
    */
-  constructor(index, { name, selection, warnings = [] }) {
-    this.likeness = new Likeness(warnings);
+  constructor(index, { name, selection, omissions = [] }) {
+    this.likeness = new Likeness(omissions);
     this.index = index;
     this.name = name;
     this.isPartial = Boolean(selection?.only?.length || selection?.without?.length);

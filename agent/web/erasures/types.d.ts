@@ -50,7 +50,7 @@ export interface Input {
   /** JSON of the `snapshot` line. */
   snapshot: { session: string; created: string };
   /** JSON of the `source` lines. */
-  sources: { engine: string; name: string; selection?: { only?: string[]; without?: string[] }; warnings?: string[] }[];
+  sources: import('../snapshot/types.js').Source[];
   streams: StreamMeta[];
   /** Yields all bytes of a stream, with its head and tail, in pieces of any size. Throws a `ReadError` if a part is damaged. */
   read(stream: number): AsyncIterable<Uint8Array>;

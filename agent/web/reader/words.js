@@ -270,6 +270,7 @@ export const WORDS = {
   ],
   'omits-ownerless-rows': ['Rows without a tenant are withheld from these tables: {list}', 'Les lignes sans client sont omises de ces tables : {list}'],
   'omits-links': ['Links to withheld rows are empty in these columns of {name}: {list}', 'Les liens vers des lignes omises sont vides dans ces colonnes de {name} : {list}'],
+  'omits-code': ['This code of the schema is withheld: {list}', 'Ce code du schéma est omis : {list}'],
   'omits-undecided': [
     'Rows or columns of {name} are missing until the operator decides whose they are.',
     'Des lignes ou des colonnes de {name} manquent tant que l’opérateur n’a pas décidé à qui elles sont.',

@@ -8,7 +8,7 @@ import { readLegend } from '../snapshot/legend.js';
 import { wordsOf } from './words.js';
 
 /** The entries that each tenant's selection has. They leave out only the data of others. */
-const TENANT_ENTRY = /^(?:(?:a )?tenant |other rows |paths that are not in list )/;
+const TENANT_ENTRY = /^(?:other rows |paths that are not in list )/;
 
 /**
  * Returns the sentences on the date, erasures, masking and omissions.
@@ -34,8 +34,8 @@ export async function cautions(snapshot, options) {
   if (masked) notes.push(say('masked'));
   if (options.erasures && snapshot.tables.length) notes.push(say(`erasures-${options.erasures}`));
   if (incomplete) notes.push(say('noLegend'));
-  for (const { name, selection } of snapshot.manifest.sources) {
-    if (selection && isPart(selection)) notes.push(say('selection', { source: name }));
+  for (const source of snapshot.manifest.sources) {
+    if (isPart(source)) notes.push(say('selection', { source: source.name }));
   }
   return [...notes, ...(options.remarks ?? [])];
 }
@@ -85,8 +85,8 @@ function filterNote(filter, { label, values }, options) {
   return say(filter.op, { column: label, text: texts.join(', '), count: texts.length });
 }
 
-/** @param {{ only?: string[], without?: string[] }} selection */
-function isPart({ only = [], without = [] }) {
-  const isOfTenant = only.some((entry) => entry.startsWith('tenant '));
-  return [...only, ...without].some((entry) => !isOfTenant || !TENANT_ENTRY.test(entry));
+/** @param {import('../snapshot/types.js').Source} source */
+function isPart({ selection, tenant }) {
+  if (!tenant) return Boolean(selection);
+  return Boolean(selection?.without?.some((entry) => !TENANT_ENTRY.test(entry)));
 }

@@ -1,4 +1,4 @@
-// Labels: those of the map, which travel in a comment of the schema, and the comments of the database (docs/labels.md).
+// Labels: those of the map, which travel in the manifest, and the comments of the database (docs/labels.md).
 
 /** @import { Label, Link, Naming, TableLegend } from './legend-types.js' */
 
@@ -35,11 +35,12 @@ export function fromComments(comments) {
 
 /**
  * Returns the entries of the map by the names of streams. Leaves out all that is malformed.
- * @param {string} before the SQL before the rows
+ * @param {import('./types.js').Source} source
+ * @param {string} before the SQL before the rows, in which version 2 has the entries as a comment
  * @returns {Map<string, Omit<TableLegend, 'lacking'>>}
  */
-export function fromMap(before) {
-  return convertMembers(parseLine(before), (table) => {
+export function fromMap(source, before) {
+  return convertMembers(source.legend ?? parseLine(before), (table) => {
     const { label, columns, links } = membersOf(table);
     return { label: toLabel(label), columns: convertMembers(columns, toColumn), links: Array.isArray(links) ? links.flatMap(toLinks) : [] };
   });

@@ -9,7 +9,6 @@ import { Cursor } from '../erasures/sql.js';
 import { concat } from './bytes.js';
 import { SQL_ENGINES } from './engines.js';
 import { fromComments, fromMap } from './labels.js';
-import { isMasked } from './omissions.js';
 import { postgresScript } from './postgres.js';
 
 const SCRIPT_SIZE_MAX = 32 << 20;
@@ -39,7 +38,7 @@ export function describeTables(sql, tables) {
   const { source } = tables[0];
   const schema = new Schema(sql, [], engineNamed(source.engine), source.name);
   const { declarations } = schema;
-  const entries = fromMap(sql);
+  const entries = fromMap(source, sql);
   const namings = fromComments(declarations.tableComments);
   return tables.map((table) => {
     const top = declarations.withPartitioned(schema.plainName(table.name)).at(-1) ?? '';
@@ -54,7 +53,7 @@ export function describeTables(sql, tables) {
 /** @param {Snapshot} snapshot */
 async function collect(snapshot) {
   /** @type {Legend} */
-  const legend = { masked: isMasked(snapshot.manifest.sources), incomplete: false, tables: new Map() };
+  const legend = { masked: snapshot.manifest.sources.some(({ masked }) => masked), incomplete: false, tables: new Map() };
   /** @type {Map<number, Table[]>} */
   const databases = new Map();
   for (const table of snapshot.tables) {

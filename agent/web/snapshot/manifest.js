@@ -6,6 +6,7 @@ import { ensure } from './errors.js';
 import { NUMBER, readVersion, splitLines, toNumber } from './lines.js';
 import { EXTENTS_MAX, LIST_SIZE_MAX } from './list.js';
 import { parseMembers } from './members.js';
+import { fromSentences } from './sentences.js';
 
 export const MANIFEST_SIZE_MAX = 64 << 20;
 const JSON_ITEMS_MAX = 1 << 21;
@@ -17,7 +18,7 @@ const LIST_LINE = new RegExp(`^(list|index) (${RAW_CID}) ${NUMBER} ${NUMBER} ${N
  * @returns {Manifest}
  */
 export function parseManifest(bytes) {
-  const version = /** @type {1 | 2} */ (readVersion(bytes, 'souverain manifest', [1, 2]));
+  const version = /** @type {1 | 2 | 3} */ (readVersion(bytes, 'souverain manifest', [1, 2, 3]));
   let items = 0;
   for (let at = 0; at < bytes.length; at++) if (bytes[at] === 0x2c || bytes[at] === 0x5b || bytes[at] === 0x7b) items++;
   ensure(items <= JSON_ITEMS_MAX, 'the manifest has too many members');
@@ -35,7 +36,8 @@ export function parseManifest(bytes) {
       addList(streams[streams.length - 1], line, version);
     } else {
       ensure(line.startsWith('source '), 'the manifest has an invalid line');
-      sources.push(parseMembers(line.slice('source '.length), version, 'source'));
+      const source = parseMembers(line.slice('source '.length), version, 'source');
+      sources.push(version < 3 ? fromSentences(source) : source);
     }
   }
   streams.forEach(checkStream);

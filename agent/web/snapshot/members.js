@@ -9,6 +9,8 @@ import { ReadError, ensure } from './errors.js';
 const text = (value) => typeof value === 'string' && !/\p{Surrogate}/u.test(value);
 /** @type {(pattern: RegExp) => Check} */
 const matching = (pattern) => (value) => text(value) && pattern.test(String(value));
+/** @type {(words: string) => Check} */
+const oneOf = (words) => (value) => words.split(/\s+/).some((word) => word === value);
 /** @type {(limit: number) => Check} */
 const below = (limit) => (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) < limit;
 /** @type {(item: Check) => Check} */
@@ -71,6 +73,17 @@ const DIALECT = object({
   'short_rows?': filled(count),
 });
 const SELECTION = object({ 'only?': filled(sortedSet(text)), 'without?': filled(sortedSet(text)) });
+const TENANT = object({ 'key?': object({ column: text, value: text }), 'schema?': text });
+const WARNING_KINDS = `denied unreadable changed missing-file open-database missing-rows grants access dangling-key hard-links own-copies
+  untested-extension hidden-objects lost-folder ownerless-files other`;
+const WARNING = object({ kind: (kind) => oneOf(WARNING_KINDS)(kind) || object({ more: count })(kind), text, 'path?': text });
+const OMISSION_KINDS = `undecided files tables columns columns-of-others secrets secret-members secret-settings secret-texts rows ownerless-rows
+  links code`;
+const OMISSION = object({ kind: oneOf(OMISSION_KINDS), name: text, items: texts, count });
+const LINES_SINCE_2 = {
+  snapshot: object({ ...SNAPSHOT, key: hash, 'tags?': filled(sortedSet(tag)) }),
+  stream: object({ ...STREAM, 'columns?': filled(arrayOf(COLUMN)), 'keys?': filled(KEYS), content: hash }),
+};
 
 const OBJECTS = {
   1: {
@@ -79,16 +92,31 @@ const OBJECTS = {
     stream: object({ ...STREAM, 'columns?': filled(arrayOf(object({ name: text, type: text }))), content: hash }),
   },
   2: {
-    snapshot: object({ ...SNAPSHOT, key: hash, 'tags?': filled(sortedSet(tag)) }),
+    ...LINES_SINCE_2,
     source: object({ ...SOURCE, 'selection?': filled(SELECTION), ...WARNINGS, 'grants?': filled(texts), 'dialect?': DIALECT }),
-    stream: object({ ...STREAM, 'columns?': filled(arrayOf(COLUMN)), 'keys?': filled(KEYS), content: hash }),
+  },
+  3: {
+    ...LINES_SINCE_2,
+    source: object({
+      ...SOURCE,
+      'selection?': filled(SELECTION),
+      'tenant?': TENANT,
+      'masked?': filled(flag),
+      'undo?': filled(flag),
+      'warnings?': filled(arrayOf(WARNING)),
+      'omissions?': filled(arrayOf(OMISSION)),
+      'grants?': filled(texts),
+      'dialect?': DIALECT,
+      // `labels.js` leaves out what is malformed.
+      'legend?': filled((value) => typeof value === 'object'),
+    }),
   },
 };
 
 /**
  * Parses an object, and refuses every form but the one that writers must use.
  * @param {string} json
- * @param {1 | 2} version
+ * @param {1 | 2 | 3} version
  * @param {'snapshot' | 'source' | 'stream'} kind
  */
 export function parseMembers(json, version, kind) {
@@ -98,7 +126,9 @@ export function parseMembers(json, version, kind) {
   } catch {
     throw new ReadError('malformed', `a ${kind} line of the manifest is not JSON`);
   }
-  ensure(OBJECTS[version][kind](value) && JSON.stringify(value) === json, `a ${kind} line of the manifest has invalid members`);
+  // JavaScript reorders the keys of a legend that are numbers, so only the length shows another form.
+  const isCanonical = value?.legend ? JSON.stringify(value).length === json.length : JSON.stringify(value) === json;
+  ensure(OBJECTS[version][kind](value) && isCanonical, `a ${kind} line of the manifest has invalid members`);
   return value;
 }
 

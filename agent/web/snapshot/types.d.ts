@@ -116,9 +116,20 @@ export interface Source {
   name: string;
   version?: string;
   selection?: { only?: string[]; without?: string[] };
-  warnings?: string[];
+  tenant?: { key?: { column: string; value: string }; schema?: string };
+  masked?: boolean;
+  warnings?: { kind: string | { more: number }; text: string }[];
+  omissions?: Omission[];
   grants?: string[];
   dialect?: Record<string, unknown>;
+  legend?: unknown;
+}
+
+export interface Omission {
+  kind: 'undecided' | 'files' | 'tables' | 'columns' | 'columns-of-others' | 'secrets' | `secret-${string}` | 'rows' | 'ownerless-rows' | 'links' | 'code';
+  name: string;
+  items: string[];
+  count: number;
 }
 
 /** A `list` or `index` line of the manifest. */
@@ -148,7 +159,7 @@ export interface Stream {
 }
 
 export interface Manifest {
-  version: 1 | 2;
+  version: 1 | 2 | 3;
   created: string;
   mode: 'portable' | 'erasable';
   node: string;

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { fromComments, labelText } from '../snapshot/labels.js';
 import { describeTables, readLegend } from '../snapshot/legend.js';
+import { parseManifest } from '../snapshot/manifest.js';
 import { ALICE, Service, summary } from './erasing.js';
 import { bytesOf, seeded, tableOf } from './support.js';
 
@@ -116,4 +117,19 @@ test('a mutated schema gives only texts', async () => {
       for (const { label } of [table, ...table.columns.values()]) assert.equal(typeof (labelText(label, 'fr') ?? ''), 'string');
     }
   }
+});
+
+test('reads the facts of manifest 2 from its sentences, and its labels from a comment', () => {
+  const snapshot = { created: '2026-01-02T03:04:05Z', mode: 'portable', node: 'n', program: 'p', session: 's', key: '0'.repeat(64) };
+  const selection = { only: ['masked rows (rules 01234567)', 'tenant orgs.id=a=b, schema north'] };
+  const warnings = ['a is left out', 'the operator withholds code: ["",["view v"],0]', "rows that are not the tenant's alone lack the secrets in the JSON of a.b"];
+  const lines = ['souverain manifest 2', `snapshot ${JSON.stringify(snapshot)}`, `source ${JSON.stringify({ engine: 'sqlite', name: 'shop', selection, warnings })}`];
+  const [source] = parseManifest(Buffer.from(`${lines.join('\n')}\n`)).sources;
+  assert.deepEqual([source.tenant, source.masked], [{ key: { column: 'orgs.id', value: 'a=b' }, schema: 'north' }, true]);
+  assert.deepEqual(source.warnings.map(({ text }) => text), ['a is left out']);
+  assert.deepEqual(source.omissions.map(({ kind, items }) => [kind, ...items]), [['code', 'view v'], ['secrets', 'a.b']]);
+
+  const sql = '-- souverain legend 1 {"t":{"label":{"":"Things"}}}\nCREATE TABLE t (a);';
+  const [table] = describeTables(sql, [{ name: 't', source, stream: { name: 't', columns: [] } }]);
+  assert.deepEqual(table.label, { '': 'Things' });
 });

@@ -7,7 +7,7 @@ use operations::{
     show::{self, Report},
     text::{Printable, Size},
 };
-use protocol::manifest::{Column, SourceMeta, Stream, StreamKind};
+use protocol::manifest::{Column, Omission, SourceInSentences, SourceMeta, Stream, StreamKind};
 use serde::Serialize;
 
 use crate::context::Context;
@@ -29,7 +29,24 @@ struct JsonSnapshot<'a> {
     session: &'a str,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     tags: &'a [String],
-    sources: &'a [SourceMeta],
+    sources: Vec<JsonSource<'a>>,
+}
+
+#[derive(Serialize)]
+struct JsonSource<'a> {
+    #[serde(flatten)]
+    source: SourceInSentences,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    omissions: &'a [Omission],
+}
+
+impl<'a> JsonSource<'a> {
+    fn of(source: &'a SourceMeta) -> Self {
+        Self {
+            source: source.clone().into(),
+            omissions: &source.omissions,
+        }
+    }
 }
 
 #[derive(Serialize)]
@@ -64,7 +81,7 @@ fn print(context: &Context, snapshot: &Report) -> Result<(), Error> {
         program: &meta.program,
         session: &meta.session,
         tags: &meta.tags,
-        sources: &manifest.sources,
+        sources: manifest.sources.iter().map(JsonSource::of).collect(),
     };
     let mut head = format!(
         "cid: {}\ncreated: {}\nmode: {}\nnode: {}\nprogram: {}\nsession: {}",
@@ -113,14 +130,15 @@ fn format_source(source: &SourceMeta, name: &str) -> String {
         }
     }
     for warning in &source.warnings {
-        let (label, text) = match omissions::parse(warning) {
-            Some(omitted) if omissions::is_loss(&omitted) => {
-                ("warning", omissions::describe(&omitted))
-            }
-            Some(omitted) => ("note", omissions::describe(&omitted)),
-            None => ("warning", Printable(warning).to_string()),
+        out.push_str(&format!("  warning: {}\n", Printable(warning)));
+    }
+    for omission in &source.omissions {
+        let label = if omissions::is_loss(omission) {
+            "warning"
+        } else {
+            "note"
         };
-        out.push_str(&format!("  {label}: {text}\n"));
+        out.push_str(&format!("  {label}: {}\n", omissions::describe(omission)));
     }
     out
 }

@@ -24,6 +24,7 @@ pub(super) fn allows_snapshot(snapshot: &SnapshotMeta) -> bool {
 pub(super) fn allows_source(source: &SourceMeta) -> bool {
     [Engine::TREE, Engine::SQLITE, Engine::POSTGRES].contains(&source.engine)
         && source.selection.is_everything()
+        && source.omissions.is_empty()
         && source.grants.is_empty()
         && source.dialect.is_none()
 }

@@ -5,6 +5,9 @@
 //! writes the stream, and a JSON object. Each of them is followed by the `list` lines of its segment lists.
 
 mod format1;
+mod legend;
+mod omission;
+mod sentences;
 mod source;
 mod stream;
 mod warning;
@@ -15,14 +18,19 @@ use cid::Cid;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    source::{Engine, InvalidEngine, SourceMeta},
+    legend::{ColumnLegend, Label, Legend, TableLegend},
+    omission::{Omission, OmissionKind},
+    sentences::SourceInSentences,
+    source::{Engine, InvalidEngine, SourceMeta, TenantKey, TenantScope},
     stream::{Column, ForeignKey, ListRef, Stream, StreamKind, StreamMeta, TableKeys},
     warning::{SourceWarning, WarningKind},
 };
 use crate::{block::digest_of, capsule::Mode, content::ContentKey};
 
 /// First line of a manifest of this version.
-pub const HEADER: &str = "souverain manifest 2";
+pub const HEADER: &str = "souverain manifest 3";
+/// First line of a manifest whose sources are [`SourceInSentences`].
+const HEADER_2: &str = "souverain manifest 2";
 /// Maximum size of the plaintext in bytes.
 pub const MANIFEST_SIZE_MAX: usize = crate::seal::PLAIN_SIZE_MAX;
 
@@ -41,6 +49,7 @@ pub fn is_too_large(text: &[u8]) -> bool {
 pub enum Format {
     /// See [`crate::format1`].
     V1,
+    /// Also version 3, in which only the `source` lines differ.
     V2,
 }
 
@@ -134,13 +143,20 @@ impl Manifest {
     /// Encodes the manifest as text.
     #[must_use]
     pub fn encode(&self) -> String {
-        let header = match self.format() {
-            Format::V1 => format1::HEADER,
-            Format::V2 => HEADER,
-        };
+        let sources = self.sources.iter();
+        match self.format() {
+            Format::V1 => self.encode_with(
+                format1::HEADER,
+                sources.map(|source| json(&SourceInSentences::from(source.clone()))),
+            ),
+            Format::V2 => self.encode_with(HEADER, sources.map(json)),
+        }
+    }
+
+    fn encode_with(&self, header: &str, sources: impl IntoIterator<Item = String>) -> String {
         let mut out = format!("{header}\nsnapshot {}\n", json(&self.snapshot));
-        for source in &self.sources {
-            out.push_str(&format!("source {}\n", json(source)));
+        for source in sources {
+            out.push_str(&format!("source {source}\n"));
         }
         for (number, stream) in self.streams.iter().enumerate() {
             out.push_str(&format!(
@@ -163,7 +179,7 @@ impl Manifest {
         out
     }
 
-    /// Parses a manifest. Refuses texts that [`Manifest::encode`] would not write.
+    /// Parses a manifest. Refuses texts that no version of [`Manifest::encode`] would write.
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
         let malformed = |line| ManifestError::Malformed { line };
         if is_too_large(bytes) {
@@ -171,10 +187,11 @@ impl Manifest {
         }
         let text = std::str::from_utf8(bytes).map_err(|_| malformed(1))?;
         let mut lines = text.split('\n').enumerate().map(|(i, line)| (i + 1, line));
-        let is_valid = match lines.next() {
-            Some((_, HEADER)) => SnapshotMeta::is_valid,
-            Some((_, format1::HEADER)) => format1::allows_snapshot,
-            Some((_, other)) if other.starts_with("souverain manifest ") => {
+        let (_, header) = lines.next().unwrap_or_default();
+        let is_valid = match header {
+            HEADER | HEADER_2 => SnapshotMeta::is_valid,
+            format1::HEADER => format1::allows_snapshot,
+            _ if header.starts_with("souverain manifest ") => {
                 return Err(ManifestError::FutureVersion);
             }
             _ => return Err(malformed(1)),
@@ -193,11 +210,18 @@ impl Manifest {
             sources: Vec::new(),
             streams: Vec::new(),
         };
+        let mut sources = Vec::new();
         for (number, line) in lines {
             if line.is_empty() {
                 break;
             }
-            manifest.take_line(line).ok_or(malformed(number))?;
+            let taken = match line.strip_prefix("source ") {
+                Some(object) => manifest
+                    .take_source(header, object)
+                    .map(|again| sources.push(again)),
+                None => manifest.take_line(line),
+            };
+            taken.ok_or(malformed(number))?;
             manifest
                 .check_last()
                 .map_err(|what| ManifestError::Inconsistent { line: number, what })?;
@@ -205,7 +229,7 @@ impl Manifest {
         manifest.check_streams()?;
         // This refuses other encodings of the same content: another order of keys, spaces, or a missing last
         // newline.
-        let again = manifest.encode();
+        let again = manifest.encode_with(header, sources);
         if again == text {
             return Ok(manifest);
         }
@@ -217,20 +241,28 @@ impl Manifest {
         Err(malformed(same + 1))
     }
 
+    /// Returns the object as a writer of its version encodes it.
+    fn take_source(&mut self, header: &str, object: &str) -> Option<String> {
+        let (again, source) = if header == HEADER {
+            let source: SourceMeta = serde_json::from_str(object).ok()?;
+            (json(&source), source)
+        } else {
+            let source: SourceInSentences = serde_json::from_str(object).ok()?;
+            (json(&source), source.into())
+        };
+
+        let is_valid = self.streams.is_empty()
+            && source.version.as_deref() != Some("")
+            && (self.format() != Format::V1 || format1::allows_source(&source));
+        self.sources.push(source);
+        is_valid.then_some(again)
+    }
+
     fn take_line(&mut self, line: &str) -> Option<()> {
         let (keyword, rest) = line.split_once(' ')?;
         let format = self.format();
         let is_old = format == Format::V1;
         match keyword {
-            "source" if self.streams.is_empty() => {
-                let source: SourceMeta = serde_json::from_str(rest).ok()?;
-                if source.version.as_deref() == Some("")
-                    || (is_old && !format1::allows_source(&source))
-                {
-                    return None;
-                }
-                self.sources.push(source);
-            }
             "stream" => {
                 let mut words = rest.splitn(3, ' ');
                 let _number = words.next()?;

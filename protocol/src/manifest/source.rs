@@ -4,7 +4,7 @@ use std::{borrow::Cow, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use super::SourceWarning;
+use super::{Legend, Omission, SourceWarning, stream::is_false};
 use crate::{dialect::Dialect, selection::Selection};
 
 /// Maximum length of the name of an engine, in bytes.
@@ -71,13 +71,91 @@ pub struct SourceMeta {
     /// Part of the source that was exported.
     #[serde(skip_serializing_if = "Selection::is_everything", default)]
     pub selection: Selection,
+    /// Tenant whose share this is.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub tenant: Option<TenantScope>,
+    /// True if rules have replaced values.
+    #[serde(skip_serializing_if = "is_false", default)]
+    pub masked: bool,
+    /// True for the exact state of a tenant before a put-back.
+    #[serde(skip_serializing_if = "is_false", default)]
+    pub undo: bool,
     /// Parts of the source that could not be exported unchanged, such as files that changed while they were read.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub warnings: Vec<SourceWarning>,
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub omissions: Vec<Omission>,
     /// SQL statements that restore owners and privileges. They are in no stream, because they need the roles of a server.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub grants: Vec<String>,
     /// Dialect of a CSV file, unless it is the default.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub dialect: Option<Dialect>,
+    #[serde(skip_serializing_if = "Legend::is_empty", default)]
+    pub legend: Legend,
+}
+
+impl SourceMeta {
+    /// Describes a source that was exported whole, and without a warning.
+    #[must_use]
+    pub fn new(engine: Engine, name: impl Into<String>) -> Self {
+        Self {
+            engine,
+            name: name.into(),
+            version: None,
+            selection: Selection::default(),
+            tenant: None,
+            masked: false,
+            undo: false,
+            warnings: Vec::new(),
+            omissions: Vec::new(),
+            grants: Vec::new(),
+            dialect: None,
+            legend: Legend::new(),
+        }
+    }
+
+    /// Describes a part of this source, with none of its warnings.
+    #[must_use]
+    pub fn part(&self, selection: Selection) -> Self {
+        Self {
+            version: self.version.clone(),
+            selection,
+            masked: self.masked,
+            ..Self::new(self.engine.clone(), &self.name)
+        }
+    }
+}
+
+/// Tenant that an export has selected. Displays as its rule in the [`Selection`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TenantScope {
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub key: Option<TenantKey>,
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub schema: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TenantKey {
+    /// Name such as `tenants.id` or `tenant_id`.
+    pub column: String,
+    pub value: String,
+}
+
+impl fmt::Display for TenantScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let key = self
+            .key
+            .iter()
+            .map(|key| format!("{}={}", key.column, key.value));
+        let schema = self.schema.iter().map(|name| format!("schema {name}"));
+        write!(
+            f,
+            "tenant {}",
+            key.chain(schema).collect::<Vec<_>>().join(", ")
+        )
+    }
 }

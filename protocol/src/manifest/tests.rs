@@ -1,5 +1,4 @@
 use super::*;
-use crate::selection::Selection;
 
 #[test]
 fn refuses_many_tiny_elements() {
@@ -40,15 +39,6 @@ pub(crate) fn example() -> Manifest {
         keys: TableKeys::default(),
         ..table.clone()
     };
-    let source = |engine, name: &str| SourceMeta {
-        engine,
-        name: name.into(),
-        version: None,
-        selection: Selection::default(),
-        warnings: vec![],
-        grants: Vec::new(),
-        dialect: None,
-    };
     Manifest {
         snapshot: SnapshotMeta {
             created: "2026-01-02T03:04:05Z".into(),
@@ -60,8 +50,8 @@ pub(crate) fn example() -> Manifest {
             tags: vec!["nightly".into()],
         },
         sources: vec![
-            source(Engine::TREE, "photos"),
-            source(Engine::SQLITE, "shop"),
+            SourceMeta::new(Engine::TREE, "photos"),
+            SourceMeta::new(Engine::SQLITE, "shop"),
         ],
         streams: vec![
             Stream {
@@ -108,6 +98,30 @@ fn round_trips() {
 }
 
 #[test]
+fn each_version_has_one_form_of_a_fact() {
+    let with = |version: &str, members: &str| {
+        let text = example().encode().replace("manifest 3", version);
+        let text = text.replacen(
+            r#""name":"shop""#,
+            &format!(r#""name":"shop",{members}"#),
+            1,
+        );
+        Manifest::parse(text.as_bytes()).ok()
+    };
+    let sentences =
+        r#""warnings":["the operator withholds tables: [\"\",[\"a\"],0]","and 2 more"]"#;
+    let typed = r#""warnings":[{"kind":{"more":2},"text":"and 2 more"}],"omissions":[{"kind":"tables","name":"","items":["a"],"count":0}]"#;
+
+    let old = with("manifest 2", sentences).expect("is valid");
+    assert!(old.encode().contains(typed));
+    assert_eq!(with("manifest 3", typed), Some(old));
+    assert_eq!(
+        with("manifest 2", typed).or(with("manifest 3", sentences)),
+        None
+    );
+}
+
+#[test]
 fn rejects_what_it_would_not_write() {
     let good = example().encode();
     let replaced = |from: &str, to: &str| {
@@ -150,12 +164,12 @@ fn rejects_what_it_would_not_write() {
     for text in bad {
         assert!(Manifest::parse(text.as_bytes()).is_err(), "{text}");
     }
-    let old = replaced("manifest 2", "manifest 1");
+    let old = replaced("manifest 3", "manifest 1");
     assert!(matches!(
         Manifest::parse(old.as_bytes()),
         Err(ManifestError::InvalidSnapshot)
     ));
-    let later = replaced("manifest 2", "manifest 3");
+    let later = replaced("manifest 3", "manifest 4");
     assert!(matches!(
         Manifest::parse(later.as_bytes()),
         Err(ManifestError::FutureVersion)

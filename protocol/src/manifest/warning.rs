@@ -1,49 +1,13 @@
-//! Warnings of an export, which the manifest stores as texts.
-//!
-//! A source gives each warning its kind. The format has no place for it, so a warning that is read from a manifest gets its
-//! kind from [`STORED`]. Only that list knows the wording of warnings.
+//! Warnings of an export about the parts of a source that it could not take unchanged.
 
 use std::{borrow::Borrow, fmt, ops::Deref};
 
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
-/// Parts of the stored texts of each kind. The first match counts.
-///
-/// Snapshots keep their texts for ever, so no entry may change or go. A new wording needs a new entry.
-const STORED: [(&str, WarningKind); 21] = [
-    ("only `import --grants` restores", WarningKind::Grants),
-    ("`import --grants`", WarningKind::Access),
-    ("privileges on the database", WarningKind::Access),
-    ("settings of the database", WarningKind::Access),
-    ("security labels", WarningKind::Access),
-    (
-        "cannot be read, and is left out: Permission denied",
-        WarningKind::Denied,
-    ),
-    ("cannot be read, and is left out", WarningKind::Unreadable),
-    ("while it was read", WarningKind::Changed),
-    ("is filled with zeros", WarningKind::Unreadable),
-    ("vanished before it was read", WarningKind::Changed),
-    ("is in the list of files", WarningKind::MissingFile),
-    ("that are not files in", WarningKind::MissingFile),
-    (
-        "is a SQLite database with further data",
-        WarningKind::OpenDatabase,
-    ),
-    ("rows of foreign table", WarningKind::MissingRows),
-    ("rows of unlogged table", WarningKind::MissingRows),
-    ("large objects", WarningKind::MissingRows),
-    ("the history of versioned table", WarningKind::MissingRows),
-    ("refers to rows of", WarningKind::DanglingKey),
-    ("has several hard links", WarningKind::HardLinks),
-    ("holds the copies of this node", WarningKind::OwnCopies),
-    (
-        "with which restores are not tested",
-        WarningKind::UntestedExtension,
-    ),
-];
+use super::{OmissionKind, sentences::kind_of};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum WarningKind {
     /// The permissions of a file or directory forbid reading it.
     Denied,
@@ -71,6 +35,12 @@ pub enum WarningKind {
     /// A directory is left out because it has copies of snapshots.
     OwnCopies,
     UntestedExtension,
+    /// Missing privileges keep the server from listing some kinds of objects.
+    HiddenObjects,
+    /// The earlier content of a folder of the tenant is gone.
+    LostFolder,
+    /// Files are left out, because the plan does not say whose they are.
+    OwnerlessFiles,
     Other,
     /// The map does not explain why some rows have no tenant. No manifest stores this kind.
     Unowned,
@@ -85,11 +55,15 @@ impl WarningKind {
         let text = text.into();
         // A name in the text can make a stored warning look worse than it is, but never harmless.
         debug_assert!(
-            (!self.is_about_data() || Self::of_stored(&text).is_about_data())
-                && (!self.is_about_access() || Self::of_stored(&text).is_about_access()),
-            "a manifest would lose the kind {self:?} of the warning {text:?}"
+            (!self.is_about_data() || kind_of(&text).is_about_data())
+                && (!self.is_about_access() || kind_of(&text).is_about_access()),
+            "a JSON file would lose the kind {self:?} of the warning {text:?}"
         );
-        SourceWarning { kind: self, text }
+        SourceWarning {
+            kind: self,
+            text,
+            path: None,
+        }
     }
 
     /// Returns the name by which a plan can accept warnings of this kind.
@@ -110,9 +84,9 @@ impl WarningKind {
             Self::HardLinks => "hard-links",
             Self::OwnCopies => "own-copies",
             Self::UntestedExtension => "untested-extension",
-            Self::Other => "source-differs",
             Self::Unowned => "unowned-rows",
             Self::Undecided => "undecided-owner",
+            _ => "source-differs",
         }
     }
 
@@ -137,24 +111,27 @@ impl WarningKind {
         matches!(self, Self::Grants | Self::Access)
     }
 
-    fn of_stored(text: &str) -> Self {
-        let count = text.strip_prefix("and ");
-        if let Some(count) = count.and_then(|rest| rest.strip_suffix(" more")?.parse().ok()) {
-            return Self::More(count);
+    /// Returns the kind in the signed contents, if the warning says that a delivery is incomplete although it has all rows.
+    #[must_use]
+    pub fn gap(self) -> Option<OmissionKind> {
+        match self {
+            Self::HiddenObjects => Some(OmissionKind::HiddenObjects),
+            Self::LostFolder => Some(OmissionKind::LostFolder),
+            Self::OwnerlessFiles => Some(OmissionKind::OwnerlessFiles),
+            _ => None,
         }
-        // The name of a file can be anything.
-        let fits = |kind: Self| !(kind.is_about_access() && text.starts_with("./"));
-        let found = (STORED.iter()).find(|(part, kind)| fits(*kind) && text.contains(part));
-        found.map_or(Self::Other, |(_, kind)| *kind)
     }
 }
 
 /// Part of a source that could not be exported unchanged. Dereferences to its text.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "String")]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct SourceWarning {
     pub kind: WarningKind,
-    text: String,
+    pub(super) text: String,
+    /// File or directory in a tree that the export could not read, or not to its end.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub path: Option<String>,
 }
 
 impl SourceWarning {
@@ -165,21 +142,7 @@ impl SourceWarning {
     }
 }
 
-/// Reads the text that a manifest stores.
-impl From<String> for SourceWarning {
-    fn from(text: String) -> Self {
-        let kind = WarningKind::of_stored(&text);
-        Self { kind, text }
-    }
-}
-
-impl Serialize for SourceWarning {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self)
-    }
-}
-
-/// Compares the texts, because manifests store nothing else.
+/// Compares the texts.
 impl<T: Borrow<str>> PartialEq<T> for SourceWarning {
     fn eq(&self, other: &T) -> bool {
         self.text == other.borrow()
@@ -205,63 +168,5 @@ impl Borrow<str> for SourceWarning {
 impl fmt::Display for SourceWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{
-        SourceWarning,
-        WarningKind::{
-            Access, Changed, DanglingKey, Denied, Grants, MissingFile, MissingRows, More, Other,
-            Unreadable,
-        },
-    };
-
-    #[test]
-    fn texts_of_earlier_releases_keep_their_kinds() {
-        for (text, kind) in [
-            (
-                "./a cannot be read, and is left out: Permission denied (os error 13)",
-                Denied,
-            ),
-            (
-                "./a cannot be read, and is left out: Input/output error",
-                Unreadable,
-            ),
-            (
-                "./a cannot be read from byte 9 on, and is filled with zeros: x",
-                Unreadable,
-            ),
-            (
-                "./a shrank to 1 bytes while it was read, and is filled with zeros up to 2",
-                Changed,
-            ),
-            (
-                "./security labels vanished before it was read, and is left out",
-                Changed,
-            ),
-            (
-                "./a is in the list of files, but does not exist",
-                MissingFile,
-            ),
-            ("rows of foreign table a were left out", MissingRows),
-            (
-                "only `import --grants` restores the privileges on: large objects",
-                Grants,
-            ),
-            ("security labels were left out", Access),
-            (
-                "table a (b) refers to rows of c, which were left out",
-                DanglingKey,
-            ),
-            ("and 7 more", More(7)),
-            ("./a is a socket, and is left out", Other),
-        ] {
-            let stored = serde_json::to_string(&kind.with(text)).expect("is a text");
-            assert_eq!(stored, format!("\"{text}\""));
-            let read: SourceWarning = serde_json::from_str(&stored).expect("is a text");
-            assert_eq!(read.kind, kind, "{text}");
-        }
     }
 }

@@ -35,7 +35,6 @@ pub mod environment;
 mod evaluator;
 pub mod fault;
 pub mod files;
-pub mod gaps;
 pub mod json;
 mod lines;
 pub mod live;

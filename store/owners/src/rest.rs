@@ -18,15 +18,15 @@ pub fn is_in(
     part: &mut dyn Database,
     progress: &Progress,
 ) -> Result<bool, PrivacyError> {
-    let rules = &part.description().source.selection.only;
-    if rules.iter().any(|rule| rule.starts_with("masked rows")) {
+    let source = &part.description().source;
+    if source.masked {
         return Ok(false);
     }
-    let Some(scope) = rules.iter().find_map(|rule| rule.strip_prefix("tenant ")) else {
+    let Some(tenant) = source.tenant.clone() else {
         return has_left_out_tables(target, part, progress);
     };
 
-    let name = scope.split_once('=').map(|(name, _)| name.to_owned());
+    let name = tenant.key.map(|key| key.column);
     let Some(found) = tenants(target, name.as_deref(), progress)? else {
         // After a rename of the tenant column, only the size tells.
         return Ok(count_rows(target, progress)? > count_rows(part, progress)?);

@@ -31,11 +31,7 @@ impl Coverage {
         for source in sources {
             coverage.engines.insert(source.engine.to_string());
             coverage.is_selection |= !source.selection.is_everything();
-            for warning in source
-                .warnings
-                .iter()
-                .filter(|one| !crate::omission::is_record(one))
-            {
+            for warning in &source.warnings {
                 coverage.count(warning.kind);
             }
         }

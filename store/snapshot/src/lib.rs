@@ -4,7 +4,6 @@
 //! decrypts them, and writes to a [`target::Target`]. This crate opens no network connection.
 
 pub mod access;
-pub mod blanks;
 pub mod blocks;
 pub mod catalog;
 pub mod clock;
@@ -26,7 +25,6 @@ pub mod listing;
 pub mod location;
 pub mod name;
 pub mod objects;
-pub mod omission;
 pub mod open;
 pub mod places;
 pub mod progress;

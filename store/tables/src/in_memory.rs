@@ -22,15 +22,7 @@ impl MemoryDatabase {
     pub fn new(engine: Engine, syntax: RowSyntax, sql: &str) -> Result<Self, MalformedSchema> {
         let mut description = Description {
             identity: Vec::new(),
-            source: SourceMeta {
-                engine,
-                name: "memory".to_owned(),
-                version: None,
-                selection: Default::default(),
-                warnings: Vec::new(),
-                grants: Vec::new(),
-                dialect: None,
-            },
+            source: SourceMeta::new(engine, "memory"),
             syntax,
             before: sql.to_owned(),
             after: String::new(),

@@ -130,7 +130,7 @@ impl Fixture {
     /// Encrypts the streams. Returns the unencrypted manifest.
     pub(crate) fn streams(&self, streams: &[Stream<'_>]) -> String {
         let mut manifest = concat!(
-            "souverain manifest 2\n",
+            "souverain manifest 3\n",
             "snapshot {\"created\":\"2026-01-02T03:04:05Z\",\"mode\":\"portable\"}\n",
             "source {\"engine\":\"tree\",\"name\":\"my photos\"}\n",
             "source {\"engine\":\"sqlite\",\"name\":\"shop\"}\n",

@@ -363,7 +363,7 @@ fn rejects_false_manifests() {
     let list = good.lines().find(|l| l.starts_with("list ")).expect("one");
     let tables = [
         (
-            replaced("manifest 2", "manifest 3"),
+            replaced("manifest 3", "manifest 4"),
             "another format version",
         ),
         (replaced("souverain", "sovereign"), "its first line"),

@@ -11,10 +11,10 @@ use protocol::{
     keys::{ClassIdentity, KeyKind},
     list::{Extent, List, ListBuilder, Segment},
     manifest::{
-        Engine, Format, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind, StreamMeta,
+        Engine, Format, ListRef, Manifest, SnapshotMeta, SourceMeta, Stream, StreamKind,
+        StreamMeta, WarningKind,
     },
     seal::{LEVEL_DEFAULT, Sealed, Sealer},
-    selection::Selection,
     snapshot::{Object, SnapshotParts, assemble},
 };
 
@@ -124,17 +124,23 @@ impl Maker {
     }
 
     fn manifest(&mut self) -> Manifest {
-        let source =
-            |engine, name: &str, version: Option<&str>, warnings: Vec<String>| SourceMeta {
-                engine,
-                name: name.into(),
-                version: version.map(Into::into),
-                selection: Selection::default(),
-                warnings: warnings.into_iter().map(Into::into).collect(),
-                grants: Vec::new(),
-                dialect: None,
-            };
-        let changed = "notes/\"a\\b\"\t.txt changed while it was read".to_owned();
+        let changed = "notes/\"a\\b\"\t.txt changed while it was read";
+        let notes = SourceMeta {
+            warnings: vec![WarningKind::Changed.with(changed)],
+            ..SourceMeta::new(Engine::TREE, "notes")
+        };
+        let shop = SourceMeta {
+            version: Some("3.40.1".into()),
+            ..SourceMeta::new(Engine::SQLITE, "shop")
+        };
+        let crm = serde_json::json!({
+            "engine": "postgres",
+            "name": "crm",
+            "version": "15.10",
+            "tenant": {"key": {"column": "orgs.id", "value": "7"}},
+            "omissions": [{"kind": "columns", "name": "orgs", "items": ["score"], "count": 0}],
+            "legend": {"public.orgs": {"label": {"en": "Customers"}}},
+        });
         let streams = streams().into_iter().enumerate();
         Manifest {
             snapshot: SnapshotMeta {
@@ -146,11 +152,7 @@ impl Maker {
                 key: self.content_key.to_hex(),
                 tags: vec!["monthly".into(), "shop".into()],
             },
-            sources: vec![
-                source(Engine::TREE, "notes", None, vec![changed]),
-                source(Engine::SQLITE, "shop", Some("3.40.1"), vec![]),
-                source(Engine::POSTGRES, "crm", Some("15.10"), vec![]),
-            ],
+            sources: vec![notes, shop, serde_json::from_value(crm).expect("a source")],
             streams: streams
                 .map(|(number, raw)| self.stream(number, &raw))
                 .collect(),

@@ -98,9 +98,28 @@ fn texts(maker: &Maker, manifest: &Manifest) -> Vec<Row> {
             "manifest",
             &manifest,
             &[
-                ("old", "manifest 2", "manifest 1", "invalid key or tag"),
-                ("later", "manifest 2", "manifest 3", later),
-                ("no-header", "souverain manifest 2\n", "", "malformed"),
+                ("old", "manifest 3", "manifest 1", "invalid key or tag"),
+                ("later", "manifest 3", "manifest 4", later),
+                ("no-header", "souverain manifest 3\n", "", "malformed"),
+                ("sentences-typed", "manifest 3", "manifest 2", "malformed"),
+                (
+                    "warning-kind-unknown",
+                    "\"changed\"",
+                    "\"moved\"",
+                    "malformed",
+                ),
+                (
+                    "omission-kind-unknown",
+                    "\"columns\",",
+                    "\"cells\",",
+                    "malformed",
+                ),
+                (
+                    "masked-false",
+                    "\"omissions\"",
+                    "\"masked\":false,\"omissions\"",
+                    "malformed",
+                ),
                 ("no-snapshot", "snapshot {", "source {", "malformed"),
                 ("mode-unknown", "portable", "public", "malformed"),
                 (

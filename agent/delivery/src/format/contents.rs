@@ -2,9 +2,8 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use protocol::manifest::Omission;
 use serde::{Deserialize, Serialize};
-
-use super::omitted::Omitted;
 
 /// Maximum number of rows whose loss from one table can be routine, whatever its name is.
 const ROUTINE_ROWS_MAX: u64 = 10;
@@ -31,7 +30,7 @@ pub struct Contents {
     pub purged: Vec<String>,
     /// All that is withheld or missing, without keys and paths.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub omissions: Vec<Omitted>,
+    pub omissions: Vec<Omission>,
     /// A random mark for each table with unexplained rows. It changes when rows of this tenant may have joined them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub orphan_marks: BTreeMap<String, u32>,

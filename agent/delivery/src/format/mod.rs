@@ -7,7 +7,6 @@ pub mod entries;
 pub mod fingerprint;
 mod mail;
 pub mod mirror;
-pub mod omitted;
 pub(crate) mod pairs;
 pub mod round;
 pub mod ticket;

@@ -18,6 +18,7 @@ use std::{
 use cid::Cid;
 use jiff::Timestamp;
 use protocol::log::keys::ORIGIN_PREFIX;
+use protocol::manifest::Omission;
 use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 
@@ -31,7 +32,7 @@ pub use self::{
     standing::Standing,
 };
 use crate::{
-    Address, Contents, DeliveryError, Fingerprint, Omitted, Ticket, files,
+    Address, Contents, DeliveryError, Fingerprint, Ticket, files,
     format::{contents::Loss, fingerprint},
     periods::{self, Horizon, OpenPromise, time},
 };
@@ -107,7 +108,7 @@ pub struct Health {
     /// Tables that are gone or much smaller in the newest deliveries.
     pub losses: Vec<Loss>,
     /// Data that the newest deliveries lack, as their contents say.
-    pub omissions: Vec<Omitted>,
+    pub omissions: Vec<Omission>,
     /// Plans with a promise whose newest delivery a sync has skipped, or failed to fetch.
     pub skipped: Vec<String>,
     pub problem: Option<Problem>,

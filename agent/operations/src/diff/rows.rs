@@ -6,12 +6,10 @@ use std::{
 };
 
 use connectors::database::StoredDatabase;
-use protocol::manifest::{Column, Stream};
+use protocol::manifest::{Column, OmissionKind, Stream};
 use snapshot::{
-    blanks,
     blocks::Blocks,
     diff::{RowDiff, Table, diff_rows},
-    omission::{self, Omission, OmissionKind},
     open::OpenSnapshot,
 };
 use tables::{
@@ -148,23 +146,23 @@ impl<'a> RowCounter<'a> {
         stream: &Stream,
         found: &mut Withheld,
     ) -> Result<(), Error> {
-        let warnings = &self.snapshots[side].manifest.sources[stream.meta.source as usize].warnings;
-        if !warnings.iter().any(omission::is_record) {
+        let source = &self.snapshots[side].manifest.sources[stream.meta.source as usize];
+        if source.omissions.is_empty() {
             return Ok(());
         }
+
         let name = self.recorded_name(side, stream)?;
         let prefix = format!("{name}.");
-        for warning in warnings {
-            let blanked =
-                blanks::column_of(warning).and_then(|column| column.strip_prefix(&prefix));
-            found.in_some_rows.extend(blanked.map(str::to_owned));
-            let Some(omission) = Omission::parse(warning).filter(|omission| omission.name == name)
-            else {
-                continue;
-            };
-            match omission.kind {
-                OmissionKind::Columns => found.in_all_rows.extend(omission.items),
-                OmissionKind::ColumnsOfOthers => found.in_some_rows.extend(omission.items),
+        for omission in &source.omissions {
+            let items = omission.items.iter();
+            match omission.kind.general() {
+                OmissionKind::Secrets => {
+                    let columns = items.filter_map(|label| label.strip_prefix(&prefix));
+                    found.in_some_rows.extend(columns.map(str::to_owned));
+                }
+                _ if omission.name != name => {}
+                OmissionKind::Columns => found.in_all_rows.extend(items.cloned()),
+                OmissionKind::ColumnsOfOthers => found.in_some_rows.extend(items.cloned()),
                 _ => {}
             }
         }

@@ -7,7 +7,7 @@ use connectors::SourceOptions;
 use delivery::{Contents, OrphanCheck, Table, account::Selection};
 use owners::tenant::{Division, ExportableTable, FileClaims, FileIndex, TenantSource, Tree};
 use persons::Reach;
-use protocol::manifest::WarningKind;
+use protocol::manifest::{Omission, WarningKind};
 use snapshot::{home::Home, source::Source};
 use store::Store;
 
@@ -23,7 +23,7 @@ use super::{
     tenant::OpenSources,
     uploads::Present,
 };
-use crate::{Error, Session, omissions, text::Printable};
+use crate::{Error, Session, text::Printable};
 
 /// Database whose rows are assigned to tenants. Several threads can export from it.
 pub(crate) struct Divided<'a> {
@@ -98,15 +98,15 @@ impl Divided<'_> {
         Ok(FileIndex::read(self.trees, &self.claims)?)
     }
 
-    /// Returns the warnings about the open decisions that concern all tenants.
-    pub(crate) fn undecided(&self) -> Vec<String> {
+    /// Returns the warnings of a kind that concern all tenants.
+    pub(crate) fn common_warnings(&self, kind: WarningKind) -> Vec<String> {
         let Shares::Rows(division) = &self.shares else {
             return Vec::new();
         };
         division
             .warnings()
             .iter()
-            .filter(|warning| warning.kind == WarningKind::Undecided)
+            .filter(|warning| warning.kind == kind)
             .map(|warning| Printable(warning).to_string())
             .collect()
     }
@@ -392,11 +392,14 @@ fn contents_of(source: &TenantSource<'_>) -> Contents {
             });
         }
     }
-    contents.omissions.extend(
-        source
-            .records()
-            .iter()
-            .filter_map(|record| omissions::for_contents(record)),
-    );
+    let omissions = source
+        .omissions()
+        .iter()
+        .map(|one| one.for_manifest().for_contents());
+    let gaps = source.gaps().iter().filter_map(|gap| gap.kind.gap());
+    contents.omissions.extend(omissions);
+    contents
+        .omissions
+        .extend(gaps.map(|kind| Omission::new(kind, Vec::new())));
     contents
 }

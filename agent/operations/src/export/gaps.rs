@@ -7,9 +7,8 @@ use std::{
 };
 
 use cid::Cid;
-use connectors::gaps;
 use owners::tenant::{FileDigests, TenantSource};
-use protocol::manifest::SourceWarning;
+use protocol::manifest::{SourceWarning, WarningKind};
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
     catalog::{self, circumstances, delivered},
@@ -29,7 +28,9 @@ const ACCEPTED: &str = "accepted";
 /// Returns the warning that missing privileges hide objects of the database. It names no tenant.
 pub(super) fn hidden_objects(source: &TenantSource<'_>) -> Option<SourceWarning> {
     let mut warnings = source.database_warnings().iter();
-    warnings.find(|one| gaps::is_hidden(one)).cloned()
+    warnings
+        .find(|one| one.kind == WarningKind::HiddenObjects)
+        .cloned()
 }
 
 /// Tells a tenant of hidden objects, unless the operator has accepted their absence.
@@ -47,8 +48,10 @@ pub(super) fn mark_hidden(
     store: &Store,
     report: &ExportReport,
 ) -> Result<(), Error> {
-    let is_incomplete = (report.warnings.iter())
-        .any(|one| gaps::is_hidden(one) && !session.reporter.would_accept(one.kind.code(), one));
+    let is_incomplete = (report.warnings.iter()).any(|one| {
+        one.kind == WarningKind::HiddenObjects
+            && !session.reporter.would_accept(one.kind.code(), one)
+    });
     if let Some(root) = report.root.filter(|_| is_incomplete) {
         circumstances::set_lacks_data(store, &root, true)?;
         store.commit()?;
@@ -150,7 +153,10 @@ impl Folders {
     pub(super) fn record(&self, source: &mut TenantSource<'_>) {
         let losses = self.known.values().flat_map(|folder| &folder.losses);
         for since in BTreeSet::from_iter(losses.map(|loss| &loss.since)) {
-            source.record_gap(gaps::lost_folder(since));
+            // The time tells one loss from the next.
+            source.record_gap(WarningKind::LostFolder.with(format!(
+                "the earlier content of a folder of the tenant has been gone since {since}"
+            )));
         }
     }
 

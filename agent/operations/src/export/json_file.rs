@@ -194,10 +194,9 @@ impl Options {
     ) -> Result<(), Error> {
         (self.csv).report(session, &mut |found| on_event(Event::Dialect(found)))?;
         if !self.tenant.has_tenant() {
-            crate::omissions::warn_of_losses(session, &crate::omissions::of_source(source))?;
+            crate::omissions::warn_of_losses(session, &source.omissions)?;
         }
         (source.warnings.iter())
-            .filter(|warning| !snapshot::omission::is_record(warning))
             .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))
     }
 

@@ -356,7 +356,7 @@ impl Options {
         }
         for warning in &report.warnings {
             // The selection of a tenant reports its gaps itself.
-            if !(self.tenant.has_tenant() && connectors::gaps::is_record(warning)) {
+            if !(self.tenant.has_tenant() && warning.kind.gap().is_some()) {
                 session.warn(warning.kind.code(), Printable(warning))?;
             }
         }

@@ -11,11 +11,9 @@ use std::{
 
 use delivery::subscription::kept_contents;
 use owners::tenant::{Strays, TenantSource};
+use protocol::manifest::{Omission, OmissionKind};
 use serde::{Deserialize, Serialize};
-use snapshot::{
-    home::Home,
-    omission::{Omission, OmissionKind},
-};
+use snapshot::home::Home;
 
 use super::{
     gaps,
@@ -265,15 +263,7 @@ impl Losses {
             }
         }
         if !items.is_empty() {
-            source.record_gap(
-                Omission {
-                    kind,
-                    name: String::new(),
-                    items,
-                    count: 0,
-                }
-                .record(),
-            );
+            source.record_omission(Omission::new(kind, items));
         }
         marks
     }

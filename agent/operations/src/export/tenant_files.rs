@@ -8,6 +8,7 @@ use owners::{
     subset::Request,
     tenant::{FileClaims, FilePattern, SelectedFiles, TenantSource},
 };
+use protocol::manifest::WarningKind;
 use snapshot::source::Source;
 use tables::database::Database;
 
@@ -131,7 +132,9 @@ pub(super) fn undisputed<'a>(
         session.warn("disputed-file", Printable(text))?;
     }
     if files.has_withheld {
-        source.record_gap(connectors::gaps::withheld_files());
+        // The text has no path and no number, because the files can be those of other tenants.
+        let text = "some files are left out, because the plan does not say whose they are";
+        source.record_gap(WarningKind::OwnerlessFiles.with(text));
     }
     Ok(std::mem::take(&mut files.sources))
 }

@@ -3,7 +3,8 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use cid::Cid;
-use delivery::{Contents, History, OmittedKind, OrphanCheck, Table, subscription::kept_contents};
+use delivery::{Contents, History, OrphanCheck, Table, subscription::kept_contents};
+use protocol::manifest::OmissionKind;
 use snapshot::catalog;
 
 use super::Options;
@@ -113,6 +114,6 @@ fn ownerless_tables(contents: &Contents) -> BTreeSet<String> {
     let omissions = contents
         .omissions
         .iter()
-        .filter(|one| one.kind == OmittedKind::OwnerlessRows);
+        .filter(|one| one.kind == OmissionKind::OwnerlessRows);
     omissions.flat_map(|one| one.items.clone()).collect()
 }

@@ -23,7 +23,7 @@ pub(crate) fn warn_of_gaps(
     for source in &manifest.sources {
         // The database has the records of missing files, also if only their folder is read.
         let is_read = |name: &str| sources.iter().any(|part| part.source.name == name);
-        let mut omitted = omissions::of_source(source);
+        let mut omitted = source.omissions.clone();
         omitted.retain(|one| is_read(&source.name) || is_read(&one.name));
         omissions::warn_of_losses(session, &omitted)?;
     }

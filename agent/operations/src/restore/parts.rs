@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, ffi::OsStr, net::ToSocketAddrs, path::Path};
 
 use connectors::{AllEngines, database::locate, open_database, plain, with_prefix};
-use protocol::selection::Selection;
 use snapshot::{
     blocks::Blocks,
     catalog,
@@ -28,18 +27,16 @@ pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) ->
             let (name, rules) = (Printable(&source.name), Printable(&rules));
             let text = format!("the snapshot contains only a part of {name}: {rules}");
             // A subscriber expects only the share of its tenant.
-            match is_of_tenant(&source.selection) {
+            match source.tenant.is_some() {
                 true if is_subscriber => session.note(text),
                 _ => session.warn("partial-source", text)?,
             }
             // `warn_of_gaps` prints the others.
             let warnings = source.warnings.iter();
             for warning in warnings.filter(|warning| !warning.kind.is_about_data()) {
-                if omissions::parse(warning).is_none() {
-                    session.warn("partial-source", Printable(warning))?;
-                }
+                session.warn("partial-source", Printable(warning))?;
             }
-            let omitted = omissions::of_source(source);
+            let omitted = &source.omissions;
             for text in omissions::summarize(omitted.iter().filter(|one| !omissions::is_loss(one)))
             {
                 session.note(text);
@@ -76,7 +73,8 @@ pub(super) fn refuse_part_for_whole(
         } else if part.placement().is_tree {
             // The files in a tenant's home, or beside its earlier database, are an earlier copy. That database has its own check.
             let has_database = deletions.iter().any(|one| !one.objects.is_empty());
-            let is_own_copy = is_of_tenant(selection) && (has_database || is_subscriber(session));
+            let is_own_copy =
+                part.source.tenant.is_some() && (has_database || is_subscriber(session));
             let can_have_rest =
                 (!selection.without.is_empty() && !is_own_copy) || is_source(session, &target)?;
             can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
@@ -102,13 +100,6 @@ pub(super) fn refuse_part_for_whole(
 
 fn is_subscriber(session: &Session) -> bool {
     (session.home()).is_ok_and(|home| delivery::subscription::has_any(&home))
-}
-
-fn is_of_tenant(selection: &Selection) -> bool {
-    selection
-        .only
-        .iter()
-        .any(|rule| rule.starts_with("tenant "))
 }
 
 /// Returns true if this home exports the database or the directory, or a part of it.

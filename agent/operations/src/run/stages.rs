@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use cid::Cid;
+use protocol::manifest::WarningKind;
 use snapshot::{
     catalog::{circumstances, recovered, series},
     home::Home,
@@ -163,7 +164,7 @@ pub(super) fn assess(
         circumstances::set_lacks_data(store, root, false)?;
         series::accept_sizes(store, &report.sizes)?;
     } else if report.coverage.left_out > 0
-        || (report.warnings.iter()).any(|one| connectors::gaps::is_hidden(one))
+        || (report.warnings.iter()).any(|one| one.kind == WarningKind::HiddenObjects)
     {
         circumstances::set_lacks_data(store, root, true)?;
         store.commit()?;

@@ -8,6 +8,7 @@ use delivery::{
     subscription::{self, Health, Problem, ShortPromise, Spared, Subscription},
 };
 use jiff::Timestamp;
+use protocol::manifest::Omission;
 use serde::Serialize;
 use snapshot::{catalog, clock, home::Home};
 
@@ -15,7 +16,7 @@ use super::{Event, OnEvent};
 use crate::{
     Error, Session,
     forget::subscribed::heir,
-    omissions::{self, Omitted},
+    omissions::{self},
     subscribed_keys,
     text::{Printable, first_few},
 };
@@ -49,7 +50,7 @@ pub struct Subscribed {
     /// Newest round that has passed the check.
     pub round: Option<u64>,
     /// Data that the newest deliveries lack.
-    pub omissions: Vec<Omitted>,
+    pub omissions: Vec<Omission>,
     /// Plans whose newest delivery is in the operator's log, but could not be fetched.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub skipped: Vec<String>,

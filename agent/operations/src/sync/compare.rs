@@ -6,7 +6,7 @@ use delivery::{
     format::contents::{Loss, Shrinkage},
     history::Delivery,
 };
-use protocol::manifest::Manifest;
+use protocol::manifest::{Manifest, SourceWarning, WarningKind};
 use snapshot::catalog;
 use store::Store;
 
@@ -136,18 +136,18 @@ impl Receiver<'_, '_> {
         match snapshot::open::open(store, root, &identities, None) {
             Ok(open) => {
                 catalog::delivered::describe(store, root, &open.manifest)?;
-                let is_new = |gap: &String| match good {
+                let is_new = |gap: &SourceWarning| match good {
                     Some(good) => !snapshot::open::open(store, &good.root, &identities, None)
                         .is_ok_and(|old| gaps_of(&old.manifest).contains(gap)),
                     // A new subscriber has no files to lose.
-                    None => connectors::gaps::is_hidden(gap),
+                    None => gap.kind == WarningKind::HiddenObjects,
                 };
-                let (new, known): (Vec<String>, Vec<String>) =
+                let (new, known): (Vec<_>, Vec<_>) =
                     gaps_of(&open.manifest).into_iter().partition(is_new);
                 for gap in &known {
                     self.session.note(Printable(&quote(root, gap)));
                 }
-                Ok(Some(new))
+                Ok(Some(new.iter().map(ToString::to_string).collect()))
             }
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
@@ -180,10 +180,12 @@ impl Receiver<'_, '_> {
     }
 }
 
-pub(super) fn gaps_of(manifest: &Manifest) -> Vec<String> {
+pub(super) fn gaps_of(manifest: &Manifest) -> Vec<SourceWarning> {
     let warnings = manifest.sources.iter().flat_map(|one| &one.warnings);
-    let gaps = warnings.filter(|one| connectors::gaps::is_record(one));
-    gaps.map(ToString::to_string).collect()
+    warnings
+        .filter(|one| one.kind.gap().is_some())
+        .cloned()
+        .collect()
 }
 
 fn quote(root: &Cid, gap: &str) -> String {

@@ -101,7 +101,7 @@ pub struct Received {
     pub delivered: Timestamp,
     pub tables: Vec<delivery::Table>,
     pub withheld: Vec<String>,
-    pub omissions: Vec<crate::omissions::Omitted>,
+    pub omissions: Vec<crate::omissions::Omission>,
     /// Number and size of the blocks that the home did not have.
     pub blocks: u64,
     pub bytes: u64,

@@ -1,6 +1,7 @@
 //! Tells a subscriber what a new delivery lacks.
 
-use delivery::{History, Omitted, OmittedKind, history::Delivery, subscription::kept_contents};
+use delivery::{History, history::Delivery, subscription::kept_contents};
+use protocol::manifest::{Omission, OmissionKind};
 use store::Store;
 
 use super::receive::Receiver;
@@ -58,12 +59,12 @@ impl Receiver<'_, '_> {
     ) -> Result<bool, Error> {
         let all = self.omissions(store, later)?;
         let before = self.omissions(store, earlier)?;
-        let mut files = all.iter().filter(|one| one.kind == OmittedKind::Files);
+        let mut files = all.iter().filter(|one| one.kind == OmissionKind::Files);
         Ok(files.any(|now| !before.iter().any(|before| were_missing(now, before))))
     }
 
     /// Returns the omissions in the signed contents, with keys and paths if the home can decrypt them.
-    fn omissions(&self, store: &Store, delivery: &Delivery) -> Result<Vec<Omitted>, Error> {
+    fn omissions(&self, store: &Store, delivery: &Delivery) -> Result<Vec<Omission>, Error> {
         let mut all = kept_contents(self.home.path(), &delivery.contents)?
             .unwrap_or_default()
             .omissions;
@@ -71,10 +72,15 @@ impl Receiver<'_, '_> {
             && let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home))
             && let Ok(open) = snapshot::open::open(store, &delivery.root, &identities, None)
         {
-            for full in open.manifest.sources.iter().flat_map(omissions::of_source) {
+            for full in open
+                .manifest
+                .sources
+                .iter()
+                .flat_map(|source| &source.omissions)
+            {
                 let public = full.clone().for_contents();
                 if let Some(signed) = all.iter_mut().find(|one| **one == public) {
-                    *signed = full;
+                    signed.clone_from(full);
                 }
             }
         }
@@ -83,21 +89,21 @@ impl Receiver<'_, '_> {
 }
 
 /// Returns true if an omission names no further table or column. The number of its rows can change every day.
-fn repeats(now: &Omitted, before: &Omitted) -> bool {
+fn repeats(now: &Omission, before: &Omission) -> bool {
     is_same_place(now, before) && (now.kind.has_private_items() || has_no_new_item(now, before))
 }
 
-fn were_missing(now: &Omitted, before: &Omitted) -> bool {
+fn were_missing(now: &Omission, before: &Omission) -> bool {
     let knows_all_paths = before.items.len() as u64 == before.count;
     is_same_place(now, before)
         && now.count <= before.count
         && (!knows_all_paths || has_no_new_item(now, before))
 }
 
-fn is_same_place(now: &Omitted, before: &Omitted) -> bool {
+fn is_same_place(now: &Omission, before: &Omission) -> bool {
     now.kind == before.kind && now.name == before.name
 }
 
-fn has_no_new_item(now: &Omitted, before: &Omitted) -> bool {
+fn has_no_new_item(now: &Omission, before: &Omission) -> bool {
     now.items.iter().all(|item| before.items.contains(item))
 }

@@ -1,10 +1,8 @@
 // The sentences for what a snapshot lacks.
 
-import { parseOmission } from '../../snapshot/omissions.js';
 import { say } from '../text.js';
 
-/** @import { Omission } from '../../snapshot/omissions.js' */
-/** @import { Source } from '../../snapshot/types.js' */
+/** @import { Omission, Source } from '../../snapshot/types.js' */
 
 /**
  * Returns the warnings of the sources, and apart from them the decisions of the operator.
@@ -13,11 +11,11 @@ import { say } from '../text.js';
 export function sourceRemarks(sources) {
   /** @type {{warnings: string[], withheld: string[]}} */
   const remarks = { warnings: [], withheld: [] };
-  for (const { name, warnings = [] } of sources) {
-    for (const text of warnings) {
-      const omission = parseOmission(text);
-      const isDecided = omission && omission.kind !== 'undecided' && omission.kind !== 'files';
-      remarks[isDecided ? 'withheld' : 'warnings'].push(omission ? describe(omission) : `${name}: ${text}`);
+  for (const { name, warnings = [], omissions = [] } of sources) {
+    remarks.warnings.push(...warnings.map(({ text }) => `${name}: ${text}`));
+    for (const omission of omissions) {
+      const isDecided = omission.kind !== 'undecided' && omission.kind !== 'files';
+      remarks[isDecided ? 'withheld' : 'warnings'].push(describe(omission));
     }
   }
   return remarks;
@@ -27,5 +25,7 @@ export function sourceRemarks(sources) {
 function describe({ kind, name, items, count }) {
   const isCut = (kind === 'files' || kind === 'rows') && count > items.length;
   const list = (isCut ? [...items, '…'] : items).join(', ');
-  return say(kind === 'undecided' && items.length > 0 ? 'omits-types' : `omits-${kind}`, { name, list, count });
+  if (kind === 'undecided' && items.length > 0) return say('omits-types', { name, list, count });
+  const general = /** @type {Exclude<Omission['kind'], `secret-${string}`>} */ (kind.startsWith('secret') ? 'secrets' : kind);
+  return say(`omits-${general}`, { name, list, count });
 }

@@ -1,7 +1,6 @@
 // The top of the page: what to do next, or what is proven.
 
 import { element, fill, status } from '../../common/dom.js';
-import { isMasked } from '../../snapshot/omissions.js';
 import { lasting, longTime, say } from '../text.js';
 import { faultsView, shownChoice } from './deliveries.js';
 import { erasureNotes } from './erasures.js';
@@ -101,7 +100,7 @@ function remarks(session) {
   const { warnings: { length: count }, withheld } = sourceRemarks(summary.sources);
   const unsigned = proof.problem || (proof.result && proof.result.signer.status !== 'signed');
   return [
-    isMasked(summary.sources) && element('p', {}, status('warn', say('isMasked')), ' ', say('maskedNote')),
+    summary.sources.some(({ masked }) => masked) && element('p', {}, status('warn', say('isMasked')), ' ', say('maskedNote')),
     unsigned && element('p', {}, status('bad', say('notSigned')), ' ', jump('seeWhy', 'signature')),
     !unsigned && proof.result?.enclosedKey && element('p', {}, status('none', say('enclosedKey')), ' ', jump('useOwnKey', 'signature')),
     count > 0 && element('p', {}, status('warn', say('hasWarnings', { count })), ' ', jump('showWarnings', 'warnings')),

@@ -71,6 +71,8 @@ impl<'a> StoredDatabase<'a> {
                 database.add(stream)?;
             }
         }
+        // A copy that is made from this database can lack some of its tables.
+        database.description.source.legend.clear();
         let Description { syntax, before, .. } = &mut database.description;
         *syntax = syntax.for_schema(before.as_bytes());
         tables::legend::remove(*syntax, before);

@@ -53,10 +53,11 @@ impl FolderSource {
             },
             id,
         ) = package::read(&file)?;
-        let syntax = syntax_of(&souverain.source.engine);
+        let source = SourceMeta::from(souverain.source);
+        let syntax = syntax_of(&source.engine);
         let syntax = syntax.ok_or_else(|| DocumentError::LaterVersion {
             name: file.display().to_string(),
-            what: format!("the engine {}", souverain.source.engine),
+            what: format!("the engine {}", source.engine),
         })?;
         let mut tables = Vec::new();
         for table in resources.into_iter().filter_map(|file| file.souverain) {
@@ -86,7 +87,7 @@ impl FolderSource {
                 session: souverain.session,
                 program: String::new(),
             },
-            source: souverain.source,
+            source,
             syntax,
             scripts: souverain.scripts,
             tables,

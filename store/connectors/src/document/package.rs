@@ -8,7 +8,7 @@ use std::{
 
 use protocol::{
     block::sha256,
-    manifest::{Column, MANIFEST_SIZE_MAX, SourceMeta, StreamKind, TableKeys},
+    manifest::{Column, MANIFEST_SIZE_MAX, SourceInSentences, StreamKind, TableKeys},
 };
 use serde::Deserialize;
 
@@ -33,7 +33,7 @@ pub(super) struct Restore {
     pub(super) created: String,
     pub(super) node: String,
     pub(super) session: String,
-    pub(super) source: SourceMeta,
+    pub(super) source: SourceInSentences,
     #[serde(default)]
     pub(super) scripts: Vec<Script>,
     /// Names of the tables that the resources described when the package was written.

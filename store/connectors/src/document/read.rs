@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use protocol::manifest::{Column, Engine, SourceMeta, StreamKind};
+use protocol::manifest::{Column, Engine, SourceInSentences, SourceMeta, StreamKind};
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
     source::{Source, SourceError},
@@ -278,7 +278,8 @@ impl Source for &mut FileSource {
         }
         self.scanner.member("source", false)?;
         let line = self.scanner.line;
-        let source: SourceMeta = checked(&mut self.scanner, &mut self.members, "source")?;
+        let source: SourceInSentences = checked(&mut self.scanner, &mut self.members, "source")?;
+        let source = SourceMeta::from(source);
         let (members, edits) = (std::mem::take(&mut self.members), self.accepted.len());
         self.compare(&members, "the members of the file")?;
         self.members = members;

@@ -12,7 +12,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use protocol::{
     chunker::Chunker,
     content::ContentKey,
-    manifest::{Engine, SourceMeta, StreamKind},
+    manifest::{Engine, SourceInSentences, SourceMeta, StreamKind},
 };
 use serde::Serialize;
 use snapshot::{
@@ -165,7 +165,7 @@ impl Encoder {
 
     fn finish(mut self, source: SourceMeta) -> Result<Written, SourceError> {
         self.begin_sections(SECTIONS.len());
-        self.member("\n],\n", "source", &source);
+        self.member("\n],\n", "source", &SourceInSentences::from(source.clone()));
         let check = self.members.check();
         self.unchecked_member(",\n", "check", &check);
         self.out.extend_from_slice(b"\n}\n");

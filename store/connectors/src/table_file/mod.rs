@@ -9,10 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::{
-    manifest::{Column, Engine, SourceMeta, StreamKind, TableKeys},
-    selection::Selection,
-};
+use protocol::manifest::{Column, Engine, SourceMeta, StreamKind, TableKeys};
 use snapshot::{
     source::SourceError,
     target::{Target, TargetError},
@@ -82,15 +79,7 @@ impl TableFile {
     }
 
     pub(crate) fn meta(&self) -> SourceMeta {
-        SourceMeta {
-            engine: self.engine.clone(),
-            name: self.name.clone(),
-            version: None,
-            warnings: Vec::new(),
-            grants: Vec::new(),
-            dialect: None,
-            selection: Selection::default(),
-        }
+        SourceMeta::new(self.engine.clone(), &self.name)
     }
 
     pub(crate) fn unreadable(&self, cause: io::Error) -> SourceError {

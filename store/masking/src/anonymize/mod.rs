@@ -368,11 +368,14 @@ impl Source for &mut MaskedSource<'_> {
         let output = Output::new(output, self.plan.input.database.description());
         self.write(output)?;
         Ok(SourceMeta {
-            selection: self.selection(),
-            warnings: Vec::new(),
-            grants: Vec::new(),
-            dialect: None,
-            ..self.plan.input.database.description().source.clone()
+            masked: true,
+            ..self
+                .plan
+                .input
+                .database
+                .description()
+                .source
+                .part(self.selection())
         })
     }
 }

@@ -2,11 +2,9 @@
 
 use std::fmt;
 
+use protocol::manifest::Label;
 use serde::{Deserialize, Deserializer, de};
-use tables::{
-    legend::Label,
-    schema::{Schema, Table},
-};
+use tables::schema::{Schema, Table};
 
 use super::Map;
 

@@ -1,10 +1,7 @@
 //! Chooses the labels and links of a map that a tenant gets.
 
-use protocol::manifest::ForeignKey;
-use tables::{
-    legend::{Legend, TableLegend},
-    schema::{Schema, Table},
-};
+use protocol::manifest::{ForeignKey, Legend, TableLegend};
+use tables::schema::{Schema, Table};
 
 use super::{Subset, withheld::Detail};
 use crate::map::{Key, Labelled, Map, Reference, ReferenceKind};
@@ -90,5 +87,5 @@ impl Subset {
 }
 
 fn entry<'a>(legend: &'a mut Legend, table: &Table) -> &'a mut TableLegend {
-    legend.0.entry(table.description.name.clone()).or_default()
+    legend.entry(table.description.name.clone()).or_default()
 }

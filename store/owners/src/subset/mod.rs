@@ -38,9 +38,8 @@ pub mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::SourceWarning;
+use protocol::manifest::{Omission, SourceWarning};
 use serde::Serialize;
-use snapshot::omission::Omission;
 use tables::{
     database::Scan,
     schema::{ConstraintKind, Schema, Table},

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use snapshot::omission::OmissionKind;
+use protocol::manifest::OmissionKind;
 use tables::schema::{ConstraintKind, Schema, Table};
 
 use super::{

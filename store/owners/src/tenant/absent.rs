@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::{Omission, OmissionKind};
 use tables::{
     rows::{RowCodec, TableDescription},
     schema::{Edit, Editor, Schema, Table},

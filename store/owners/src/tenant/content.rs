@@ -1,17 +1,17 @@
 //! Hashes the share of a tenant, so that a round can tell whether it has changed.
 
+use protocol::manifest::{Omission, OmissionKind};
 use siphasher::sip128::SipHasher13;
-use snapshot::omission::{Omission, OmissionKind};
 use tables::schema::Table;
 
 use super::TenantSource;
 use crate::{PrivacyError, input::Row, subset::seed::add_part};
 
 impl TenantSource<'_> {
-    /// Returns a hash of the SQL, the rows, the large objects and the records, but not of files. It reads all selected rows.
+    /// Returns a hash of the SQL, the rows, the large objects and the facts of the manifest, but not of files. It reads all selected rows.
     ///
     /// The hash ignores all that can differ although no data of the tenant does: the order of rows, the values of placeholders and
-    /// shared sequences, and the record of rows without a tenant. Without the secret `key`, nobody finds rows with the same sum.
+    /// shared sequences, and the omission of rows without a tenant. Without the secret `key`, nobody finds rows with the same sum.
     pub fn content_digest(&mut self, key: &[u8; 32]) -> Result<[u8; 32], PrivacyError> {
         let uncounted = self.input.progress.uncounted();
         let progress = std::mem::replace(&mut self.input.progress, uncounted);
@@ -31,18 +31,9 @@ impl TenantSource<'_> {
             hasher.update(&sequence.value.to_le_bytes());
             hasher.update(&[u8::from(sequence.is_called)]);
         }
-        let source = &self.input.database.description().source;
-        let mut records = self.blanks.records(&self.schema, source);
-        records.extend_from_slice(&self.gaps);
-        records.extend(
-            self.omissions
-                .iter()
-                .filter_map(stable)
-                .map(|one| one.record()),
-        );
-        for record in records {
-            add_part(&mut hasher, record.to_string().as_bytes());
-        }
+        let omissions: Vec<Omission> = self.omissions.iter().filter_map(stable).collect();
+        let facts = serde_json::json!([self.gaps, omissions, self.legend]);
+        add_part(&mut hasher, facts.to_string().as_bytes());
         let schema = self.schema.clone();
         for table in &schema.tables {
             if self.subset.has_table(table) {
@@ -105,6 +96,6 @@ fn stable(omission: &Omission) -> Option<Omission> {
             items: Vec::new(),
             ..omission.clone()
         }),
-        _ => Some(omission.clone()),
+        _ => Some(omission.for_manifest()),
     }
 }

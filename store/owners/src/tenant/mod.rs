@@ -24,12 +24,11 @@ use std::{
 };
 
 use protocol::{
-    manifest::{SourceMeta, SourceWarning, WarningKind},
+    manifest::{Legend, Omission, SourceMeta, SourceWarning, TenantKey, TenantScope, WarningKind},
     selection::Selection,
 };
 use serde::Serialize;
 use snapshot::{
-    omission::{self, Omission},
     progress::Progress,
     source::{Source, SourceError},
     writing::SnapshotWriter,
@@ -67,6 +66,9 @@ use crate::{
     subset::{OwnerCount, Request, Seed, Subset, TableCount, Tenant, settled::Extent},
 };
 
+/// Maximum size of the labels in bytes. It is far below that of a manifest.
+const LEGEND_SIZE_MAX: usize = 4 << 20;
+
 /// Selected rows of a tenant, in an open database. It must be the first source of its export.
 pub struct TenantSource<'a> {
     input: Input<'a>,
@@ -79,9 +81,10 @@ pub struct TenantSource<'a> {
     sequences: Sequences,
     blanks: Blanks,
     persons: Arc<[PersonColumns]>,
-    /// Records for the manifest: see [`connectors::gaps`].
+    /// Warnings for the manifest.
     gaps: Vec<SourceWarning>,
     omissions: Vec<Omission>,
+    legend: Legend,
     tenant: Option<Tenant>,
     /// Value of `{id}` in the patterns for files, if it is only a part of the name of the schema.
     id: Option<String>,
@@ -168,29 +171,34 @@ impl<'a> TenantSource<'a> {
                 .chain(&concealment.edits)
                 .cloned(),
         );
-        let mut scripts = schema.edited(edits);
-        if let Err(error) = subset
-            .legend(&schema, &request.map)
-            .insert(schema.syntax, &mut scripts[0])
-        {
-            subset.cautions.push(error.to_string());
+        let scripts = schema.edited(edits);
+        let mut legend = subset.legend(&schema, &request.map);
+        if serde_json::json!(legend).to_string().len() > LEGEND_SIZE_MAX {
+            legend.clear();
+            subset.cautions.push(format!(
+                "the labels of the map are left out: they need more than {} MiB",
+                LEGEND_SIZE_MAX >> 20
+            ));
         }
+
         // The export of a delivery lacks what the delivery lacked.
         let earlier = input
             .database
             .description()
             .source
-            .warnings
+            .omissions
             .iter()
-            .filter_map(|text| Omission::parse(text));
+            .cloned();
         let omissions = Vec::from_iter(BTreeSet::from_iter(
             earlier
                 .chain(subset.omissions(&schema))
                 .chain(absent::omissions(&schema, &subset.scope))
-                .chain(concealment.omission()),
+                .chain(concealment.omission())
+                .chain(blanks.omissions(&schema)),
         ));
         let mut source = Self {
             omissions,
+            legend,
             input,
             schema,
             descriptions,
@@ -230,15 +238,15 @@ impl<'a> TenantSource<'a> {
         self.gaps.push(gap);
     }
 
-    /// Returns the warnings of the manifest: the records of blanks, gaps and omissions.
+    /// Tells the tenant of data that the selection does not know to be missing.
+    pub fn record_omission(&mut self, omission: Omission) {
+        self.omissions.push(omission);
+    }
+
+    /// Returns the warnings of the manifest.
     #[must_use]
-    pub fn records(&self) -> Vec<SourceWarning> {
-        let mut records = self
-            .blanks
-            .records(&self.schema, &self.input.database.description().source);
-        records.extend_from_slice(&self.gaps);
-        records.extend(self.omissions.iter().map(Omission::record));
-        records
+    pub fn gaps(&self) -> &[SourceWarning] {
+        &self.gaps
     }
 
     /// Returns all that the snapshot lacks.
@@ -380,7 +388,7 @@ impl<'a> TenantSource<'a> {
         Ok(())
     }
 
-    fn scope(&self) -> String {
+    fn scope(&self) -> TenantScope {
         scope(
             self.tenant.as_ref(),
             self.subset.scope.own_schema.as_deref(),
@@ -395,17 +403,17 @@ pub fn source_identity(database: &Description, request: &Request) -> Vec<u8> {
     identity(database, &scope)
 }
 
-fn identity(database: &Description, scope: &str) -> Vec<u8> {
-    [&database.identity[..], b"\0", scope.as_bytes()].concat()
+fn identity(database: &Description, scope: &TenantScope) -> Vec<u8> {
+    [&database.identity[..], b"\0", scope.to_string().as_bytes()].concat()
 }
 
-/// Names a tenant in the selection of a snapshot.
-fn scope(tenant: Option<&Tenant>, schema: Option<&str>) -> String {
-    let tenant = tenant.map(|Tenant { column, value }| format!("{column}={value}"));
-    let parts = tenant
-        .into_iter()
-        .chain(schema.map(|name| format!("schema {name}")));
-    format!("tenant {}", Vec::from_iter(parts).join(", "))
+fn scope(tenant: Option<&Tenant>, schema: Option<&str>) -> TenantScope {
+    TenantScope {
+        key: tenant
+            .cloned()
+            .map(|Tenant { column, value }| TenantKey { column, value }),
+        schema: schema.map(str::to_owned),
+    }
 }
 
 /// Returns the warnings that reading a database has caused.
@@ -424,7 +432,6 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
     partial
         .into_iter()
         .chain(warnings.iter().cloned())
-        .filter(|warning| !omission::is_record(warning))
         .collect()
 }
 
@@ -458,7 +465,7 @@ impl Source for TenantSource<'_> {
 
     fn selection(&self) -> Selection {
         Selection {
-            only: [self.scope()].into(),
+            only: [self.scope().to_string()].into(),
             without: [format!("other rows (map {})", self.digest)].into(),
         }
     }
@@ -470,19 +477,18 @@ impl Source for TenantSource<'_> {
         // A connection that gave up waiting must not hide the error that has stopped the export.
         crate::input::stop_if_asked(&self.input.progress)?;
         written?;
+
+        let whole = &self.input.database.description().source;
         let mut selection = self.selection();
-        let earlier = &self.input.database.description().source.selection;
-        let masking = earlier
-            .only
-            .iter()
-            .filter(|rule| rule.starts_with("masked rows"));
-        selection.only.extend(masking.cloned());
+        if whole.masked {
+            selection.only.insert("masked rows".to_owned());
+        }
         Ok(SourceMeta {
-            selection,
-            warnings: self.records(),
-            grants: Vec::new(),
-            dialect: None,
-            ..self.input.database.description().source.clone()
+            tenant: Some(self.scope()),
+            warnings: self.gaps.clone(),
+            omissions: self.omissions.iter().map(Omission::for_manifest).collect(),
+            legend: self.legend.clone(),
+            ..whole.part(selection)
         })
     }
 }

@@ -42,7 +42,6 @@ pub(super) fn finish(
     report.warnings = sources
         .iter()
         .flat_map(|source| source.warnings.iter().cloned())
-        .filter(|warning| !crate::omission::is_record(warning))
         .collect();
     streams.sort_by_key(|(position, stream)| (stream.meta.source, *position));
     let streams: Vec<_> = streams.into_iter().map(|(_, stream)| stream).collect();

@@ -10,13 +10,6 @@ use protocol::manifest::{Engine, SourceMeta, WarningKind};
 
 use crate::disk::names::unescape;
 
-/// Text after the path in the stored warnings about files that an export could not read, or not to their end. Manifests have
-/// the path nowhere else.
-const UNREADABLE: [&str; 2] = [
-    " cannot be read, and is left out: ",
-    " cannot be read from byte ",
-];
-
 /// Warning of an export about files or rows that are missing or incomplete.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap<'a> {
@@ -29,16 +22,13 @@ impl<'a> Gap<'a> {
     /// Returns the gaps in a source.
     pub fn all(source: &'a SourceMeta) -> impl Iterator<Item = Self> {
         let warnings = source.warnings.iter();
-        // A path in a record can have the words of another warning.
-        let warnings = warnings
-            .filter(|warning| warning.kind.is_about_data() && !crate::omission::is_record(warning));
-        warnings.map(|warning| {
-            let path = |text: &&str| warning.strip_prefix("./")?.rsplit_once(text);
-            let found = UNREADABLE.iter().find_map(path).map(|(path, _)| path);
-            Self {
-                warning,
-                unreadable: found.filter(|_| source.engine == Engine::TREE),
-            }
+        let warnings = warnings.filter(|warning| warning.kind.is_about_data());
+        warnings.map(|warning| Self {
+            warning,
+            unreadable: warning
+                .path
+                .as_deref()
+                .filter(|_| source.engine == Engine::TREE),
         })
     }
 

@@ -37,7 +37,7 @@ pub(crate) fn run(input: &[u8]) {
         collation: None,
         renaming_hint: None,
         identity: Vec::new(),
-        source: SourceMeta { engine: Engine::POSTGRES, name: "d".into(), version: None, selection: Default::default(), warnings: Vec::new(), grants: Vec::new(), dialect: None },
+        source: SourceMeta::new(Engine::POSTGRES, "d"),
         syntax,
         before: String::from_utf8_lossy(sql).into_owned(),
         after: String::new(),

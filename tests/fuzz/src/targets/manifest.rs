@@ -1,9 +1,12 @@
-//! Manifests: a parsed manifest is encoded to the same text.
+//! Manifests: a parsed manifest is encoded to the same text, or to one of the present version that means the same.
 
-use protocol::manifest::Manifest;
+use protocol::manifest::{HEADER, Manifest};
 
 pub(crate) fn run(bytes: &[u8]) {
-    if let Ok(manifest) = Manifest::parse(bytes) {
-        assert_eq!(manifest.encode().as_bytes(), bytes);
-    }
+    let Ok(manifest) = Manifest::parse(bytes) else {
+        return;
+    };
+    let text = manifest.encode();
+    assert!(text.as_bytes() == bytes || !bytes.starts_with(HEADER.as_bytes()));
+    assert_eq!(Manifest::parse(text.as_bytes()).ok(), Some(manifest));
 }

@@ -1,20 +1,17 @@
-//! Records of what the snapshot of a tenant lacks: a record survives a round trip, and no key or path becomes public.
+//! Sentences about what the snapshot of a tenant lacks: each survives a round trip, and no key or path becomes public.
 
-use delivery::Omitted;
-use snapshot::omission::Omission;
+use protocol::manifest::{SourceInSentences, SourceMeta};
+use serde_json::json;
 
 pub(crate) fn run(bytes: &[u8]) {
-    let Some(omission) = Omission::parse(&String::from_utf8_lossy(bytes)) else {
-        return;
-    };
-    let record = omission.record();
-    let again = Omission::parse(&record).expect("a record parses");
-    assert_eq!(again.record(), record);
-    assert_eq!(
-        (again.kind, &again.name, again.count),
-        (omission.kind, &omission.name, omission.count)
-    );
-    assert_eq!(again.items.is_empty(), omission.items.is_empty());
-    let public = Omitted::from(omission).for_contents();
-    assert!(!public.kind.has_private_items() || public.items.is_empty());
+    let text = String::from_utf8_lossy(bytes);
+    let stored = json!({"engine": "sqlite", "name": "s", "selection": {"only": [text]}, "warnings": [text]});
+    let stored: SourceInSentences = serde_json::from_value(stored).expect("any text fits");
+    let source = SourceMeta::from(stored);
+    assert_eq!(SourceMeta::from(SourceInSentences::from(source.clone())), source);
+
+    for omission in source.omissions {
+        let public = omission.for_contents();
+        assert!(!public.kind.has_private_items() || public.items.is_empty());
+    }
 }

@@ -9,7 +9,6 @@ use connectors::{json, plain::TableTarget};
 use tables::csv;
 use protocol::{
     manifest::{Column, Engine, SourceMeta, StreamKind, StreamMeta, TableKeys},
-    selection::Selection,
 };
 use snapshot::target::{Content, ImportOptions, TableFormat, Target};
 
@@ -44,15 +43,7 @@ pub(crate) fn run(bytes: &[u8]) {
 
 /// Returns the rows in a plain format, or `None` if they are refused.
 fn written(engine: &Engine, rows: usize, stream: &[u8], format: TableFormat) -> Option<Vec<u8>> {
-    let source = SourceMeta {
-        engine: engine.clone(),
-        name: "s".to_owned(),
-        version: None,
-        warnings: Vec::new(),
-        grants: Vec::new(),
-        dialect: None,
-        selection: Selection::default(),
-    };
+    let source = SourceMeta::new(engine.clone(), "s");
     let column = |(name, native_type): (&str, &str)| Column {
         name: name.to_owned(),
         native_type: native_type.to_owned(),

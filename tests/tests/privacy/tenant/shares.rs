@@ -76,7 +76,12 @@ impl Application {
             let [expected, found] = [&whole, &part].map(|division| {
                 let mut source = division.select(position, &progress).expect("selects");
                 let digest = source.content_digest(&[0; 32]).expect("reads");
-                (source.tables(), source.records(), source.warnings(), digest)
+                (
+                    source.tables(),
+                    source.omissions().to_vec(),
+                    source.warnings(),
+                    digest,
+                )
             });
             assert_eq!(found, expected, "tenant {}", IDS[position]);
         }

@@ -107,7 +107,13 @@ impl Round<'_> {
         pass.late = self.late_pass();
         // After a warning about the whole database, each tenant can lack data.
         self.tally.common_warnings = session.reporter.unaccepted_codes();
-        self.tally.undecided = divided.map(Divided::undecided).unwrap_or_default();
+        let common = |kind| {
+            divided
+                .map(|one| one.common_warnings(kind))
+                .unwrap_or_default()
+        };
+        self.tally.undecided = common(WarningKind::Undecided);
+        self.tally.hidden = common(WarningKind::HiddenObjects);
         if let Some(batch) = batch {
             batch.assign(&mut self.turns);
             self.tally.common_warnings.extend(batch.earlier_warnings());

@@ -34,6 +34,8 @@ pub(super) struct Tally<'a> {
     pub(super) common_warnings: Vec<&'static str>,
     /// Texts of the warnings about open decisions that concern all tenants.
     pub(super) undecided: Vec<String>,
+    /// Text of the warning about objects that the account cannot see.
+    pub(super) hidden: Vec<String>,
     /// True if a tenant has its delivery from a process whose findings are lost.
     pub(super) has_earlier_deliveries: bool,
     alike: Alike,
@@ -59,6 +61,7 @@ impl<'a> Tally<'a> {
             },
             common_warnings: Vec::new(),
             undecided: Vec::new(),
+            hidden: Vec::new(),
             has_earlier_deliveries: false,
             alike: Alike::default(),
             failures: Vec::new(),
@@ -82,9 +85,7 @@ impl<'a> Tally<'a> {
         }
         for warning in warnings {
             // The round has said this once for all tenants.
-            if connectors::gaps::is_hidden(&warning.text)
-                && self.common_warnings.contains(&warning.code)
-            {
+            if self.hidden.contains(&warning.text) && self.common_warnings.contains(&warning.code) {
                 continue;
             }
             if self.undecided.contains(&warning.text) {

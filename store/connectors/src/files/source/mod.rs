@@ -199,13 +199,9 @@ impl Source for TreeSource {
         let warnings = archiver.warnings.finish();
         self.mounts = mounts;
         Ok(SourceMeta {
-            engine: Engine::TREE,
-            name: self.name.clone(),
-            version: None,
             selection: self.selection(),
             warnings,
-            grants: Vec::new(),
-            dialect: None,
+            ..SourceMeta::new(Engine::TREE, &self.name)
         })
     }
 }

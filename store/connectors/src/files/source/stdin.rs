@@ -12,7 +12,6 @@ use std::{
 use protocol::{
     manifest::{Engine, SourceMeta, StreamKind, TableKeys},
     paths::{PathEntry, PathKind},
-    selection::Selection,
 };
 use snapshot::{
     source::{Source, SourceError},
@@ -149,14 +148,6 @@ impl Source for StdinSource {
         // A tar ends with two blocks of zeros.
         writer.write(&[0; 2 * BLOCK_SIZE])?;
         writer.finish_with_front(headers)?;
-        Ok(SourceMeta {
-            engine: Engine::TREE,
-            name: self.name.clone(),
-            version: None,
-            selection: Selection::default(),
-            warnings: Vec::new(),
-            grants: Vec::new(),
-            dialect: None,
-        })
+        Ok(SourceMeta::new(Engine::TREE, &self.name))
     }
 }

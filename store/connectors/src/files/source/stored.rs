@@ -298,11 +298,7 @@ impl Source for StoredTree<'_> {
         writer.write(&[0; 2 * BLOCK_SIZE])?;
         writer.finish(b"")?;
         // The warnings of the original can name other files.
-        Ok(SourceMeta {
-            selection: self.selection(),
-            warnings: Vec::new(),
-            ..self.meta().clone()
-        })
+        Ok(self.meta().part(self.selection()))
     }
 }
 

@@ -91,8 +91,9 @@ impl Warnings {
     ) -> Result<(), SourceError> {
         if self.skip_unreadable {
             if self.unreadable < WARNINGS_MAX {
-                self.texts
-                    .push(kind.with(format!("./{} {what}", name_text(path))));
+                let mut warning = kind.with(format!("./{} {what}", name_text(path)));
+                warning.path = Some(name_text(path).into_owned());
+                self.texts.push(warning);
                 self.unreadable += 1;
             } else {
                 self.omitted += 1;

@@ -5,7 +5,7 @@
 
 use std::{io, ops::ControlFlow};
 
-use protocol::manifest::SourceMeta;
+use protocol::manifest::{SourceMeta, WarningKind};
 use snapshot::source::SourceError;
 use tables::{
     database::{Description, LineVisitor, Scan},
@@ -15,7 +15,6 @@ use tables::{
 use super::database::STORED_ORDER;
 use crate::{
     fault::Fault,
-    gaps,
     mysql::{
         ENGINE,
         address::Endpoint,
@@ -74,13 +73,9 @@ impl Transaction {
         let (inventory, mut catalog) = read_schema(&mut client, &stored).map_err(cannot())?;
         warn_of_hidden(&rights, database, &mut catalog);
         let source = SourceMeta {
-            engine: ENGINE,
-            name: database.clone(),
             version: Some(client.version.clone()),
-            selection: Default::default(),
             warnings: catalog.warnings,
-            grants: Vec::new(),
-            dialect: None,
+            ..SourceMeta::new(ENGINE, database)
         };
         let description = Description {
             collation: None,
@@ -299,10 +294,11 @@ fn warn_of_hidden(rights: &Rights, database: &str, catalog: &mut Catalog) {
             .map(|(kind, _)| *kind),
     );
     if !hidden.is_empty() {
-        catalog.warnings.push(gaps::hidden(
-            &hidden.join(", "),
+        catalog.warnings.push(WarningKind::HiddenObjects.with(format!(
+            "the account lacks the privileges to see {}: if the database has any, they are not exported{}",
+            hidden.join(", "),
             cause(rights, &["TRIGGER", "EVENT", "EXECUTE"], database),
-        ));
+        )));
     }
 }
 

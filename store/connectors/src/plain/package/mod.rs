@@ -9,7 +9,9 @@ use std::{
     path::Path,
 };
 
-use protocol::manifest::{Column, SnapshotMeta, SourceMeta, StreamKind, StreamMeta};
+use protocol::manifest::{
+    Column, SnapshotMeta, SourceInSentences, SourceMeta, StreamKind, StreamMeta,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 use snapshot::target::TableFormat;
@@ -94,7 +96,7 @@ impl Package {
                 "created": origin.created,
                 "node": origin.node,
                 "session": origin.session,
-                "source": source,
+                "source": SourceInSentences::from(source.clone()),
             }),
             name: identifier(&source.name),
             format,

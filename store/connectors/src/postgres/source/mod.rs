@@ -192,13 +192,11 @@ impl PostgresSource {
 
     fn meta(&self, warnings: Vec<SourceWarning>, grants: Vec<String>) -> SourceMeta {
         SourceMeta {
-            engine: Engine::POSTGRES,
-            name: self.endpoint.database.clone(),
             version: Some(self.version.clone()),
             selection: self.selection(),
             warnings,
             grants,
-            dialect: None,
+            ..SourceMeta::new(Engine::POSTGRES, &self.endpoint.database)
         }
     }
 

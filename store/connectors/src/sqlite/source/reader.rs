@@ -95,13 +95,10 @@ impl Reader {
             });
         }
         let source = SourceMeta {
-            engine: Engine::SQLITE,
-            name: self.source.name.clone(),
             version: Some(rusqlite::version().to_owned()),
             selection: self.source.selection(),
             warnings: [script.warnings, left_out.warnings, dangling_keys].concat(),
-            grants: Vec::new(),
-            dialect: None,
+            ..SourceMeta::new(Engine::SQLITE, &self.source.name)
         };
         let description = Description {
             collation: None,

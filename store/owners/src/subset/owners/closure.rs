@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol::manifest::WarningKind;
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::{Omission, OmissionKind, WarningKind};
 use tables::schema::Schema;
 
 use crate::{

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::{SourceWarning, WarningKind};
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::{Omission, OmissionKind, SourceWarning, WarningKind};
 use tables::schema::{Schema, Table};
 
 use crate::{

@@ -11,11 +11,8 @@ use std::{
     sync::OnceLock,
 };
 
-use snapshot::{
-    clock::now_ms,
-    omission::{Omission, OmissionKind},
-    progress::Progress,
-};
+use protocol::manifest::OmissionKind;
+use snapshot::{clock::now_ms, progress::Progress};
 use tables::{
     database::Database,
     schema::{Schema, Table},
@@ -327,18 +324,11 @@ impl Census {
     ) -> Result<(), PrivacyError> {
         for &(table, column) in parts {
             let mut marks = MarkColumns::find(schema, table, column);
-            let records = input
-                .database
-                .description()
-                .source
-                .warnings
-                .iter()
-                .filter_map(|text| Omission::parse(text));
-            let withheld = Vec::from_iter(
-                records
-                    .filter(|one| one.kind == OmissionKind::Columns && one.name == table.name())
-                    .flat_map(|one| one.items),
-            );
+            let omissions = input.database.description().source.omissions.iter();
+            let withheld: Vec<String> = omissions
+                .filter(|one| one.kind == OmissionKind::Columns && one.name == table.name())
+                .flat_map(|one| one.items.clone())
+                .collect();
             marks.retain(|column| !withheld.contains(&table.columns[column].name));
             let label = LABELS.iter().find_map(|name| table.column(name).ok());
             self.domain = table.columns[column].domain.clone();

@@ -14,8 +14,7 @@ mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::ForeignKey;
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::{ForeignKey, Omission, OmissionKind};
 use tables::{
     rows::TableDescription,
     schema::{Edit, Schema, Table},

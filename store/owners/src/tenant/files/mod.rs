@@ -23,7 +23,7 @@ use std::{
 };
 
 use protocol::{
-    manifest::{SourceMeta, WarningKind},
+    manifest::{SourceMeta, TenantScope, WarningKind},
     paths::PathKind,
     selection::Selection,
 };
@@ -336,7 +336,7 @@ fn normal(path: &Path) -> PathBuf {
 struct TenantFiles<'a> {
     inner: Box<dyn Source + 'a>,
     name: String,
-    scope: String,
+    scope: TenantScope,
 }
 
 impl Source for TenantFiles<'_> {
@@ -345,7 +345,12 @@ impl Source for TenantFiles<'_> {
     }
 
     fn identity(&self) -> Vec<u8> {
-        [&self.inner.identity()[..], b"\0", self.scope.as_bytes()].concat()
+        [
+            &self.inner.identity()[..],
+            b"\0",
+            self.scope.to_string().as_bytes(),
+        ]
+        .concat()
     }
 
     fn part_identity(&self) -> Vec<u8> {
@@ -354,7 +359,7 @@ impl Source for TenantFiles<'_> {
 
     fn selection(&self) -> Selection {
         Selection {
-            only: [self.scope.clone()].into(),
+            only: [self.scope.to_string()].into(),
             ..self.inner.selection()
         }
     }
@@ -371,6 +376,7 @@ impl Source for TenantFiles<'_> {
         Ok(SourceMeta {
             name: self.name.clone(),
             selection: self.selection(),
+            tenant: Some(self.scope.clone()),
             ..self.inner.read(output)?
         })
     }

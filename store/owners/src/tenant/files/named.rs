@@ -5,8 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use protocol::manifest::{Omission, OmissionKind};
 use protocol::{manifest::WarningKind, paths::PathKind};
-use snapshot::omission::{Omission, OmissionKind};
 
 use super::{
     FileClaims, Tree,

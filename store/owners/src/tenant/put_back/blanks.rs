@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
-use snapshot::blanks;
+use protocol::manifest::OmissionKind;
 use tables::{
     database::{Record, fields},
     rows::ValueKind,
@@ -65,7 +65,10 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
     let map = fitted(&wanted.request.map, schema);
     let with_map = Model::new(schema, &map)?;
     let without_map = Model::new(schema, &Map::default())?;
-    let has_records = wanted.warnings.iter().any(blanks::is_record);
+    let has_records = wanted
+        .omissions
+        .iter()
+        .any(|one| one.kind.general() == OmissionKind::Secrets);
     let keys = linked_columns(wanted.subset.references());
     let listed = map
         .secret
@@ -92,8 +95,8 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
                 !has_records && listed.contains(&id) && with_map.secret(table, index).is_some();
             for finding in Finding::ALL {
                 let is_recorded = wanted
-                    .warnings
-                    .contains(&finding.record(&table.label(index)));
+                    .omissions
+                    .contains(&finding.omission(table.label(index)));
                 if is_recorded || (is_secret && finding == Finding::Column) {
                     let is_checked = has_check(schema, table, index);
                     secrets[at].push(Secret {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::OmissionKind;
 use tables::{
     database::{Record, fields},
     rows::Value,
@@ -148,9 +148,7 @@ impl<'a> StoredTable<'a> {
         let by_identity: HashMap<_, _> =
             rows.iter().map(|&row| (self.identity(row), row)).collect();
         let has_children = (self.layout.links.iter()).any(|link| link.parent.group == self.group);
-        let warnings = self.wanted.warnings.iter();
-        let recorded: Vec<_> = warnings.filter_map(|text| Omission::parse(text)).collect();
-        let absent = omissions::columns(&recorded, OmissionKind::Columns, group);
+        let absent = omissions::columns(&self.wanted.omissions, OmissionKind::Columns, group);
 
         let mut converter = Converter::new(self.table, &group.columns[..group.known])?;
         let mut ranges = Vec::new();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use snapshot::omission::{Omission, OmissionKind};
+use protocol::manifest::{Omission, OmissionKind};
 use tables::database::fields;
 
 use super::{
@@ -16,21 +16,13 @@ use crate::{PrivacyError, subset::placeholders};
 
 impl Wanted {
     pub(super) fn columns_with_placeholders(&self, group: &Group) -> Vec<usize> {
-        let omissions = self.omissions();
         [
             OmissionKind::Columns,
             OmissionKind::ColumnsOfOthers,
             OmissionKind::Links,
         ]
-        .map(|kind| columns(&omissions, kind, group))
+        .map(|kind| columns(&self.omissions, kind, group))
         .concat()
-    }
-
-    fn omissions(&self) -> Vec<Omission> {
-        self.warnings
-            .iter()
-            .filter_map(|text| Omission::parse(text))
-            .collect()
     }
 }
 
@@ -47,7 +39,7 @@ pub(super) fn columns(omissions: &[Omission], kind: OmissionKind, group: &Group)
 impl Plan<'_> {
     /// Expects the present values in withheld columns, and the present rows where a delivery lacks some. Returns warnings.
     pub(super) fn leave_omitted(&mut self, wanted: &Wanted, loose: &Rows) -> Vec<String> {
-        let omissions = wanted.omissions();
+        let omissions = &wanted.omissions;
         let layout = &self.reader.layout;
         let scope = &self.reader.settled.scope;
         let mut differing = BTreeSet::new();
@@ -66,11 +58,11 @@ impl Plan<'_> {
             let mut withheld = Vec::from_iter(
                 in_map.filter_map(|&(_, column)| group.position(&table.columns[column].name)),
             );
-            let recorded = columns(&omissions, OmissionKind::Columns, group);
-            let unlinked = columns(&omissions, OmissionKind::Links, group);
-            let of_others = columns(&omissions, OmissionKind::ColumnsOfOthers, group);
+            let recorded = columns(omissions, OmissionKind::Columns, group);
+            let unlinked = columns(omissions, OmissionKind::Links, group);
+            let of_others = columns(omissions, OmissionKind::ColumnsOfOthers, group);
             withheld.extend(&recorded);
-            let lacks_rows = self.lacks_rows(&omissions, at);
+            let lacks_rows = self.lacks_rows(omissions, at);
             if withheld.is_empty() && unlinked.is_empty() && of_others.is_empty() && !lacks_rows {
                 continue;
             }
@@ -185,8 +177,8 @@ impl Plan<'_> {
     pub(super) fn refuse_waiting(&self, wanted: &Wanted) -> Result<(), PrivacyError> {
         let mut needed = Vec::new();
         for omission in wanted
-            .omissions()
-            .into_iter()
+            .omissions
+            .iter()
             .filter(|one| one.kind == OmissionKind::Undecided)
         {
             let mut groups = self.layout().groups.iter().enumerate();
@@ -195,7 +187,7 @@ impl Plan<'_> {
                 self.diffs[at].inserted.len() + self.added[at].len() > 0
                     && (0..table.columns.len()).any(|column| table.label(column) == omission.name)
             });
-            needed.extend(is_needed.then_some(omission.name));
+            needed.extend(is_needed.then(|| omission.name.clone()));
         }
         refuse_any(
             "rows would return without these columns, which the delivery lacks",
@@ -206,7 +198,7 @@ impl Plan<'_> {
 
     /// Names the columns in which inserted rows can have placeholders, and what a tenant that moves leaves behind.
     pub(super) fn warn_of_omissions(&mut self, wanted: &Wanted) {
-        let mut omissions = wanted.omissions();
+        let mut omissions = wanted.omissions.clone();
         if wanted.mode == super::Mode::NewIds {
             omissions.extend(wanted.subset.omissions(&wanted.schema));
         }

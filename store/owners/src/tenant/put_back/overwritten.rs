@@ -30,13 +30,7 @@ impl BlankedTables {
     ) -> Result<Self, PrivacyError> {
         let mut tables = Self::default();
         let description = database.description();
-        let source = &description.source;
-        if !source
-            .selection
-            .only
-            .iter()
-            .any(|rule| rule.starts_with("tenant "))
-        {
+        if description.source.tenant.is_none() {
             return Ok(tables);
         }
         let schema = Schema::read(description)?;
@@ -47,9 +41,10 @@ impl BlankedTables {
         let mut blanked = BTreeSet::from_iter(listed.map(|(table, _)| table.index));
         for table in schema.user_tables() {
             if (0..table.columns.len()).any(|column| {
-                source
-                    .warnings
-                    .contains(&Finding::Column.record(&table.label(column)))
+                description
+                    .source
+                    .omissions
+                    .contains(&Finding::Column.omission(table.label(column)))
             }) {
                 blanked.insert(table.index);
             }

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use protocol::{
-    manifest::{SourceMeta, StreamKind},
+    manifest::{SourceMeta, StreamKind, TenantScope},
     selection::Selection,
 };
 use snapshot::{
@@ -16,14 +16,14 @@ use super::{present::Saved, refusal};
 use crate::{PrivacyError, output::Output};
 
 /// Rule in the selection of such a snapshot.
-pub(super) const LEFT_OUT: &str = "other rows (state before a put-back)";
+const LEFT_OUT: &str = "other rows (state before a put-back)";
 
 pub(super) struct UndoSource<'a> {
     pub(super) description: &'a Description,
     pub(super) schema: &'a Schema,
     /// `None` in a dry run.
     pub(super) saved: Option<&'a Saved>,
-    pub(super) scope: String,
+    pub(super) scope: TenantScope,
     pub(super) id: String,
     /// Rule that stands for the rows that the put-back inserts.
     pub(super) inserted: String,
@@ -69,7 +69,7 @@ impl Source for UndoSource<'_> {
 
     fn selection(&self) -> Selection {
         Selection {
-            only: [self.scope.clone()].into(),
+            only: [self.scope.to_string()].into(),
             without: [LEFT_OUT.to_owned(), self.inserted.clone()].into(),
         }
     }
@@ -77,11 +77,9 @@ impl Source for UndoSource<'_> {
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
         self.write(Output::new(output, self.description))?;
         Ok(SourceMeta {
-            selection: self.selection(),
-            warnings: Vec::new(),
-            grants: Vec::new(),
-            dialect: None,
-            ..self.description.source.clone()
+            tenant: Some(self.scope.clone()),
+            undo: true,
+            ..self.description.source.part(self.selection())
         })
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::{Engine, SourceWarning};
+use protocol::manifest::{Engine, Omission, TenantScope};
 use snapshot::progress::Progress;
 use tables::{
     database::{Database, Description, Scan},
     schema::{Schema, Table},
 };
 
-use super::{UploadFolder, refusal, scanned::Scanned, undo};
+use super::{UploadFolder, refusal, scanned::Scanned};
 use crate::{
     PrivacyError,
     input::{Input, Row},
@@ -70,8 +70,7 @@ pub struct Wanted {
     pub(super) not_paths: Vec<String>,
     /// Rules for the parts that the snapshot lacks.
     pub(super) left_out: Vec<String>,
-    /// They include the records of [`snapshot::blanks`].
-    pub(super) warnings: Vec<SourceWarning>,
+    pub(super) omissions: Vec<Omission>,
     /// Values that erasures have written over possible blanks, by table and column.
     pub(super) overwritten: BTreeMap<(usize, usize), BTreeSet<String>>,
 }
@@ -95,13 +94,9 @@ impl Wanted {
             description.source.engine.clone(),
             description.has_large_objects,
         );
-        let warnings = description.source.warnings.clone();
+        let omissions = description.source.omissions.clone();
         let left_out = Vec::from_iter(description.source.selection.without.iter().cloned());
-        let rules = &description.source.selection.only;
-        let scope = rules
-            .iter()
-            .find(|rule| rule.starts_with("tenant "))
-            .cloned();
+        let scope = description.source.tenant.clone();
         let own_request = Request {
             map: fitted(&request.map, &schema),
             foreign_rows: match mode {
@@ -132,11 +127,11 @@ impl Wanted {
             not_paths: Vec::new(),
             has_large_objects,
             left_out,
-            warnings,
+            omissions,
             overwritten: BTreeMap::new(),
         };
         wanted.read_lines(input)?;
-        wanted.check_tenant(scope.as_deref().unwrap_or_default())?;
+        wanted.check_tenant(scope.as_ref())?;
         Ok(wanted)
     }
 
@@ -219,7 +214,7 @@ impl Wanted {
     }
 
     /// Fails if the snapshot does not show the tenant, because all its rows would then be deleted.
-    fn check_tenant(&self, scope: &str) -> Result<(), PrivacyError> {
+    fn check_tenant(&self, scope: Option<&TenantScope>) -> Result<(), PrivacyError> {
         let mut classes = self.lines.iter().flatten().map(|(class, _)| *class);
         if self.origin != Origin::Undo && !classes.any(|class| class == Class::Own) {
             return Err(refusal(
@@ -227,9 +222,9 @@ impl Wanted {
                 "check the value of `--tenant`, and the date of the snapshot",
             ));
         }
-        if matches!(self.origin, Origin::Whole | Origin::Part) {
+        let Some(scope) = scope else {
             return Ok(());
-        }
+        };
         let names_tenants = |name: &str| {
             self.schema.tables.iter().any(|table| {
                 let column = self.subset.scope.columns.by_table[table.index];
@@ -242,25 +237,16 @@ impl Wanted {
                 })
             })
         };
-        let parts = scope.trim_start_matches("tenant ");
         let own = &self.subset.scope;
-        let (tenant, schema) = match parts.strip_prefix("schema ") {
-            Some(schema) => (None, Some(schema)),
-            None => (parts.rsplit_once(", schema "))
-                .map_or((Some(parts), None), |(tenant, schema)| {
-                    (Some(tenant), Some(schema))
-                }),
-        };
-        let is_same = schema == own.own_schema.as_deref()
-            && tenant.is_none_or(|tenant| {
-                tenant.split_once('=').is_some_and(|(column, value)| {
-                    names_tenants(column)
-                        && (own.tenant.as_ref()).is_some_and(|own| own.value == value)
-                })
-            });
+        let is_same = scope.schema == own.own_schema
+            && (scope.key.as_ref())
+                .is_none_or(|key| names_tenants(&key.column) && own.value() == Some(&key.value));
         is_same.then_some(()).ok_or_else(|| {
             refusal(
-                format!("the snapshot is that of {}", crate::error::printable(scope)),
+                format!(
+                    "the snapshot is that of {}",
+                    crate::error::printable(&scope.to_string())
+                ),
                 "name this tenant in the same way, or choose another snapshot",
             )
         })
@@ -269,12 +255,9 @@ impl Wanted {
 
 impl Origin {
     fn of(database: &Description, request: &Request) -> Result<Self, PrivacyError> {
-        let selection = &database.source.selection;
-        let has_rule = |start| selection.only.iter().any(|rule| rule.starts_with(start));
+        let source = &database.source;
         // An older export of a tenant from a masked copy shows its origin only in the records of the home.
-        if has_rule("masked rows")
-            || memchr::memmem::find(&database.identity, b"masked copy ").is_some()
-        {
+        if source.masked || memchr::memmem::find(&database.identity, b"masked copy ").is_some() {
             return Err(refusal(
                 "the snapshot is a masked copy, whose made-up values would replace the real ones",
                 "choose a snapshot of `souverain export`, or a delivery",
@@ -283,11 +266,11 @@ impl Origin {
         if !request.has_tenant() {
             return Err(refusal("no tenant is named", "add `--tenant COLUMN=VALUE`"));
         }
-        Ok(match has_rule("tenant ") {
-            true if selection.without.contains(undo::LEFT_OUT) => Self::Undo,
-            true => Self::Delivery,
-            false if selection.is_everything() => Self::Whole,
-            false => Self::Part,
+        Ok(match source.tenant {
+            Some(_) if source.undo => Self::Undo,
+            Some(_) => Self::Delivery,
+            None if source.selection.is_everything() => Self::Whole,
+            None => Self::Part,
         })
     }
 }

@@ -7,8 +7,7 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::{SourceMeta, SourceWarning};
-use snapshot::blanks;
+use protocol::manifest::{Omission, OmissionKind};
 use tables::{
     rows::Value,
     schema::{Constraint, ConstraintKind, Schema, Table},
@@ -85,18 +84,15 @@ impl Finding {
         Self::SettingText,
     ];
 
-    /// Returns the record for the column `name`. Snapshots keep it for ever, so the wording may not change.
-    pub(super) fn record(self, name: &str) -> SourceWarning {
-        match self {
-            Self::Column => blanks::in_column(name),
-            Self::Members => blanks::in_json(name),
-            Self::SettingName => {
-                blanks::in_column(&format!("{name}, for settings with the name of a secret"))
-            }
-            Self::SettingText => {
-                blanks::in_column(&format!("{name}, for settings with a secret in their text"))
-            }
-        }
+    /// `label` is the `TABLE.COLUMN`.
+    pub(super) fn omission(self, label: String) -> Omission {
+        let kind = match self {
+            Self::Column => OmissionKind::Secrets,
+            Self::Members => OmissionKind::SecretMembers,
+            Self::SettingName => OmissionKind::SecretSettings,
+            Self::SettingText => OmissionKind::SecretTexts,
+        };
+        Omission::new(kind, vec![label])
     }
 }
 
@@ -283,19 +279,13 @@ impl Blanks {
         self.columns.get(&table.index).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the records for the manifest, with those of a `source` that is itself the export of a tenant.
-    pub(super) fn records(&self, schema: &Schema, source: &SourceMeta) -> Vec<SourceWarning> {
-        let mut records = source.warnings.clone();
-        records.retain(blanks::is_record);
-        for (&(table, column), found) in &self.found {
-            for finding in &found.findings {
-                let record = finding.record(&schema.tables[table].label(column));
-                if !records.contains(&record) {
-                    records.push(record);
-                }
-            }
-        }
-        records
+    pub(super) fn omissions(&self, schema: &Schema) -> impl Iterator<Item = Omission> {
+        self.found
+            .iter()
+            .flat_map(move |(&(table, column), found)| {
+                let findings = found.findings.iter();
+                findings.map(move |finding| finding.omission(schema.tables[table].label(column)))
+            })
     }
 }
 

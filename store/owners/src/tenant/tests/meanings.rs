@@ -1,6 +1,7 @@
 //! Lines that say what the values of a schema mean. Each test compares all ways to select.
 
-use snapshot::{omission::OmissionKind, progress::Progress};
+use protocol::manifest::OmissionKind;
+use snapshot::progress::Progress;
 
 use super::{outcome, owners::values, sample::Sample};
 use crate::{

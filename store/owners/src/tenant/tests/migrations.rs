@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use snapshot::{omission::OmissionKind, progress::Progress};
+use protocol::manifest::OmissionKind;
+use snapshot::progress::Progress;
 
 use super::{outcome, owners::Application, sample::Sample};
 use crate::{
@@ -138,6 +139,12 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
         (unknown("organization"), "colours", "colours"),
         (unknown("visible_to"), "colours", "colours"),
         (unknown("isPrivate"), "colours", "colours"),
+        (unknown("for_account"), "colours", "colours"),
+        (
+            new_column("colours", "public_url", "fresh"),
+            "colours.public_url",
+            "",
+        ),
         (unknown("allowed_tenants"), "colours", "colours"),
         (swapped.to_owned(), "orders.remark", "orders.remark"),
         (with_default.to_owned(), "orders.hook", "orders.hook"),
@@ -403,6 +410,36 @@ fn draft_takes_no_code_for_the_key_of_a_row() {
             sample.map
         );
     }
+}
+
+#[test]
+fn draft_asks_about_saved_searches_and_about_parts_that_all_use() {
+    let sql = "CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO tenants VALUES (1, 'a'), (2, 'b');
+        CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (1, 'ann@corp.test');
+        CREATE TABLE queries (tenant_id INT REFERENCES tenants, user_id INT NOT NULL REFERENCES users, visibility INT, terms TEXT);
+        INSERT INTO queries VALUES (1, 1, 0, 'HERS');
+        CREATE TABLE fields (id INTEGER PRIMARY KEY, title TEXT, format TEXT);
+        INSERT INTO fields (id) VALUES (1), (2), (3), (4), (5);
+        CREATE TABLE fields_tenants (field_id INT NOT NULL REFERENCES fields, tenant_id INT NOT NULL REFERENCES tenants);
+        INSERT INTO fields_tenants VALUES (1, 1), (2, 1), (3, 2), (4, 2);
+        CREATE TABLE answers (tenant_id INT NOT NULL REFERENCES tenants, field_id INT NOT NULL REFERENCES fields, body TEXT);
+        INSERT INTO answers VALUES (1, 5, 'yes'), (2, 5, 'no')";
+    let mut sample = Sample::new(sql.into(), String::new());
+    sample.accept();
+
+    let (rows, _) = sample.delivery();
+    assert!(
+        rows.contains("yes") && !rows.contains("HERS"),
+        "{}",
+        sample.map
+    );
+    assert!(
+        sample
+            .map
+            .contains("answers.field_id uses rows of no tenant"),
+        "{}",
+        sample.map
+    );
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, fmt::Write};
 
-use snapshot::{omission::OmissionKind, progress::Progress};
+use protocol::manifest::OmissionKind;
+use snapshot::progress::Progress;
 
 use super::{outcome, sample::Sample};
 use crate::{

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use protocol::manifest::{Omission, OmissionKind};
 use serde::{Deserialize, Serialize};
-use snapshot::omission::{Omission, OmissionKind};
 
 use crate::finding::{
     found::{Found, neighbours},

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::SourceMeta;
-use snapshot::omission::Omission;
 
 use super::{Reach, recognise::Rows};
 use crate::{
@@ -27,11 +26,7 @@ pub(super) struct Likeness {
 
 impl Likeness {
     pub(super) fn new(source: &SourceMeta) -> Self {
-        let omissions = source
-            .warnings
-            .iter()
-            .filter_map(|text| Omission::parse(text));
-        let reach = Reach::of_omissions(&Vec::from_iter(omissions));
+        let reach = Reach::of_omissions(&source.omissions);
         Self {
             withheld: &reach.withheld | &reach.unlisted,
             rows: BTreeMap::new(),

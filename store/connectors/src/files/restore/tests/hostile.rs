@@ -399,15 +399,7 @@ fn a_tar_that_is_cut_is_refused_wherever() {
 fn streams_that_are_not_trees_are_refused() {
     let dir = tempfile::tempdir().expect("temp");
     let mut target = TreeTarget::open(dir.path());
-    let source = SourceMeta {
-        engine: Engine::SQLITE,
-        name: "t".into(),
-        version: None,
-        selection: Selection::default(),
-        warnings: Vec::new(),
-        grants: Vec::new(),
-        dialect: None,
-    };
+    let source = SourceMeta::new(Engine::SQLITE, "t");
     let refused = target.begin(&source, ImportOptions::default());
     assert!(matches!(refused, Err(TargetError::Unsuitable(_))));
     let mut target = begin(dir.path(), ImportOptions::default()).expect("begun");

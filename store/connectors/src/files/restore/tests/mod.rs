@@ -11,7 +11,7 @@ use std::{
     os::unix::fs::{MetadataExt, PermissionsExt},
 };
 
-use protocol::{manifest::TableKeys, selection::Selection};
+use protocol::manifest::TableKeys;
 use snapshot::target::Existing;
 
 use super::*;
@@ -79,15 +79,7 @@ impl Content for Parts<'_> {
 
 fn begin(to: &Path, options: ImportOptions) -> Result<Box<TreeTarget>, TargetError> {
     let mut target = Box::new(TreeTarget::open(to));
-    let source = SourceMeta {
-        engine: Engine::TREE,
-        name: "t".into(),
-        version: None,
-        selection: Selection::default(),
-        warnings: Vec::new(),
-        grants: Vec::new(),
-        dialect: None,
-    };
+    let source = SourceMeta::new(Engine::TREE, "t");
     target.begin(&source, options)?;
     Ok(target)
 }

@@ -175,13 +175,9 @@ impl Source for BucketSource {
         });
         Archiver::new(self, writer, &mut warnings).write_all(output, &entries)?;
         Ok(SourceMeta {
-            engine: Engine::TREE,
-            name: self.name().to_owned(),
-            version: None,
             selection: self.selection(),
             warnings: warnings.finish(),
-            grants: Vec::new(),
-            dialect: None,
+            ..SourceMeta::new(Engine::TREE, self.name())
         })
     }
 }

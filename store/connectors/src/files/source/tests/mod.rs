@@ -98,15 +98,7 @@ fn gather(
 ) -> Export {
     let mut export = Export {
         tar: Vec::new(),
-        meta: SourceMeta {
-            engine: Engine::TREE,
-            name: String::new(),
-            version: None,
-            selection: Selection::default(),
-            warnings: Vec::new(),
-            grants: Vec::new(),
-            dialect: None,
-        },
+        meta: SourceMeta::new(Engine::TREE, String::new()),
         units: Units::new(),
         reused: 0,
         written: 0,

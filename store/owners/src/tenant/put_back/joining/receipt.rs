@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use protocol::manifest::OmissionKind;
 use protocol::{
     content::{ContentHash, ContentKey},
     migration::Content,
 };
 use serde::{Deserialize, Serialize};
-use snapshot::{omission::OmissionKind, progress::Progress};
+use snapshot::progress::Progress;
 use tables::database::{Record, Writer, fields};
 use xxhash_rust::xxh3::xxh3_64;
 
