@@ -351,6 +351,13 @@ SNAPSHOT = {"created": STRING, "mode": STRING, "node": STRING, "program": STRING
             "tags?": ARRAY}
 SOURCE = {"engine": STRING, "name": STRING, "version?": STRING, "selection?": OBJECT, "warnings?": ARRAY,
           "grants?": ARRAY}
+SOURCE_3 = {"engine": STRING, "name": STRING, "version?": STRING, "selection?": OBJECT, "tenant?": OBJECT, "masked?": FLAG,
+            "undo?": FLAG, "warnings?": ARRAY, "omissions?": ARRAY, "grants?": ARRAY, "legend?": OBJECT}
+WARNING_KINDS = """denied unreadable changed missing-file open-database missing-rows grants access dangling-key hard-links own-copies
+    untested-extension hidden-objects lost-folder ownerless-files other""".split()
+OMISSION = {"kind": STRING, "name": STRING, "items": ARRAY, "count": COUNT}
+OMISSION_KINDS = """undecided files tables columns columns-of-others secrets secret-members secret-settings secret-texts rows
+    ownerless-rows links code""".split()
 SELECTION = {"only?": ARRAY, "without?": ARRAY}
 STREAM = {"source": COUNT, "kind": STRING, "name": STRING, "head": COUNT, "tail": COUNT, "bytes": COUNT,
           "rows?": COUNT, "columns?": ARRAY, "keys?": OBJECT, "content": STRING}
@@ -393,7 +400,7 @@ def unique(pairs):
 
 def parse_manifest(text):
     lines = lines_of(text)
-    need(lines[0] == "souverain manifest 2", "a manifest of another version, or none")
+    need(lines[0] in ("souverain manifest 2", "souverain manifest 3"), "a manifest of another version, or none")
     need(len(lines) > 1 and lines[1].startswith("snapshot "), "no snapshot")
     snapshot = check_snapshot(parse_json(lines[1][9:], SNAPSHOT))
     sources, streams = [], []
@@ -401,9 +408,8 @@ def parse_manifest(text):
         keyword, _, rest = line.partition(" ")
         if keyword == "source":
             need(not streams, "a source after a stream")
-            sources.append(parse_json(rest, SOURCE))
+            sources.append(parse_source(rest, lines[0][-1]))
             need(re.fullmatch("[a-z0-9]{1,32}", sources[-1]["engine"]), "a malformed name of an engine")
-            texts(sources[-1].get("warnings", []))
             texts(sources[-1].get("grants", []))
             check_selection(sources[-1].get("selection", {}))
         elif keyword == "stream":
@@ -420,6 +426,21 @@ def parse_manifest(text):
             (index if keyword == "index" else lists).append((cid, length, extents, size))
     check_streams(streams)
     return snapshot, sources, streams
+
+
+def parse_source(text, version):
+    if version == "2":
+        source = parse_json(text, SOURCE)
+        texts(source.get("warnings", []))
+        return source
+    source = parse_json(text, SOURCE_3)
+    for warning in source.get("warnings", []):
+        is_count = type(warning) is dict and type(warning.get("kind")) is dict
+        kind = members(warning, {"kind": OBJECT if is_count else STRING, "text": STRING, "path?": STRING})["kind"]
+        need(members(kind, {"more": COUNT}) if is_count else kind in WARNING_KINDS, "an unknown kind of warning")
+    for omission in source.get("omissions", []):
+        need(members(omission, OMISSION)["kind"] in OMISSION_KINDS, "an unknown kind of omission")
+    return source
 
 
 def check_selection(selection):
