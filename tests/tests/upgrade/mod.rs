@@ -8,6 +8,7 @@ mod plans;
 mod rounds;
 mod service;
 mod shared_state;
+mod snapshots;
 
 use std::{
     fs,
