@@ -7,7 +7,7 @@ use bytes::Bytes;
 use cid::Cid;
 use multihash::Multihash;
 
-pub use crate::hashes::{sha256, sha256_each};
+pub use crate::hashes::sha256;
 
 /// Multicodec of raw bytes.
 pub const CODEC_RAW: u64 = 0x55;

@@ -1,12 +1,9 @@
-//! Hashes several inputs at once, where that is faster than the libraries.
+//! SHA-256, and BLAKE3 of several inputs at once.
 //!
 //! The `blake3` crate fills its vectors only from one input of many kilobytes, and rows and small chunks are much shorter.
-//! SHA-256 of one input cannot fill them at all.
 
 #[cfg(target_arch = "x86_64")]
 mod blake3_lanes;
-#[cfg(target_arch = "x86_64")]
-mod sha256_lanes;
 #[cfg(target_arch = "x86_64")]
 mod vectors;
 
@@ -17,18 +14,6 @@ use ring::digest::{SHA256, digest};
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
     let hash = digest(&SHA256, bytes);
     hash.as_ref().try_into().expect("SHA-256 has 32 bytes")
-}
-
-/// Returns [`sha256`] of each input.
-#[must_use]
-pub fn sha256_each(inputs: &[&[u8]]) -> Vec<[u8; 32]> {
-    #[cfg(target_arch = "x86_64")]
-    if !is_x86_feature_detected!("sha")
-        && let Some(simd) = fearless_simd::Level::new().as_avx2()
-    {
-        return sha256_lanes::hashes(simd, inputs);
-    }
-    inputs.iter().map(|input| sha256(input)).collect()
 }
 
 /// Returns [`blake3::keyed_hash`] of each input.
@@ -58,29 +43,6 @@ mod tests {
         let expected = Vec::from_iter(inputs.iter().map(hash));
         for count in (0..40).chain([inputs.len()]) {
             assert!(keyed_hashes(key, &inputs[..count]) == expected[..count]);
-        }
-    }
-
-    #[cfg(target_arch = "x86_64")]
-    #[test]
-    fn agrees_with_ring_for_all_paddings_in_any_mix() {
-        // With SHA instructions, `sha256_each` would not use the lanes.
-        let hashes = |inputs: &[&[u8]]| match fearless_simd::Level::new().as_avx2() {
-            Some(simd) => sha256_lanes::hashes(simd, inputs),
-            None => sha256_each(inputs),
-        };
-        let mut noise = vec![0; 1 << 17];
-        blake3::Hasher::new().finalize_xof().fill(&mut noise);
-        let mut inputs = Vec::from_iter((0..521).map(|n| &noise[n..][..n * 199 % 521]));
-        inputs.extend((0..5).map(|n| &noise[n * 10_001..]));
-        for count in [1, 4, 7, 8, 9, 20, inputs.len()] {
-            for some in inputs.chunks(count) {
-                assert!(
-                    hashes(some)
-                        .into_iter()
-                        .eq(some.iter().map(|input| sha256(input)))
-                );
-            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Operations on AVX2 vectors that both hash functions need.
+//! Operations on AVX2 vectors.
 
 use std::arch::x86_64::{
     __m256i, _mm256_permute2x128_si256, _mm256_set1_epi32, _mm256_unpackhi_epi32,

@@ -36,7 +36,7 @@ use crate::{
 /// Maximum number of segments that are decrypted before the reader needs them.
 const SEGMENTS_AHEAD_MAX: usize = 32;
 /// Maximum number of further segments that wait for a worker.
-const JOBS_MAX: usize = 2 * worker::GROUP_LEN_MAX;
+const JOBS_MAX: usize = 16;
 /// Replaces [`JOBS_MAX`] for a distant source, which must know its next blocks at least a round trip before their turn.
 const DISTANT_JOBS_MAX: usize = 96;
 
@@ -334,7 +334,7 @@ pub fn read_streams<'s, R>(
             permits,
         };
         for worker in iter::repeat_n(worker, workers) {
-            scope.spawn(move || worker.run(workers));
+            scope.spawn(move || worker.run());
         }
         let planner = Planner {
             blocks,

@@ -2,16 +2,14 @@
 
 use crossbeam_channel::{Receiver, Sender};
 use protocol::{
-    block::{FOREIGN_BLOCK_SIZE_MAX, sha256_each},
+    block::{FOREIGN_BLOCK_SIZE_MAX, sha256},
     keys::ClassIdentity,
+    list::Segment,
     seal::Opener,
 };
 
-use super::{Opened, SEGMENTS_AHEAD_MAX, WRONG_CID, decrypt, fetch, planner::Job, with_hash};
+use super::{Opened, WRONG_CID, decrypt, fetch, planner::Job, with_hash};
 use crate::{blocks::Blocks, progress::Progress};
-
-/// Maximum number of blocks that are hashed together.
-pub(super) const GROUP_LEN_MAX: usize = 8;
 
 #[derive(Clone)]
 pub(super) struct Worker<'a> {
@@ -24,60 +22,32 @@ pub(super) struct Worker<'a> {
 }
 
 impl Worker<'_> {
-    /// Works as one of `workers`, until the planner or the reader ends.
-    pub(super) fn run(self, workers: usize) {
+    /// Works until the planner or the reader ends.
+    pub(super) fn run(self) {
         let mut opener = Opener::new(self.identities).ok();
-        let is_local = self.blocks.store().is_some() || self.blocks.file().is_some();
-        let len_max = if is_local {
-            (SEGMENTS_AHEAD_MAX / workers).clamp(1, GROUP_LEN_MAX)
-        } else {
-            1
-        };
-        // The first groups are small, so that all workers get a part of a short stream.
-        let mut len = 1;
-        let mut has_permit = false;
-        while (has_permit || self.permits.send(()).is_ok())
-            && let Ok(first) = self.jobs.recv()
+        while self.permits.send(()).is_ok()
+            && let Ok(job) = self.jobs.recv()
         {
-            let mut group = vec![first];
-            has_permit = false;
-            while !has_permit && group.len() < len && self.permits.try_send(()).is_ok() {
-                match self.jobs.try_recv() {
-                    Ok(job) => group.push(job),
-                    Err(_) => has_permit = true,
-                }
-            }
-            self.open(group, &mut opener);
-            len = len_max.min(len + 1);
+            let fetched = fetch(self.blocks, &job.segment.cid(), self.progress);
+            let opened = fetched.map(|sealed| {
+                let plain = sealed.and_then(|sealed| self.open(&sealed, &job.segment, opener.as_mut()));
+                Opened::new(plain, job.parts)
+            });
+            // If the reader has ended, the next permit fails.
+            let _ = job.result.send(opened);
         }
     }
 
-    fn open(&self, jobs: Vec<Job>, opener: &mut Option<Opener<'_>>) {
-        let read = |job: &Job| fetch(self.blocks, &job.segment.cid(), self.progress);
-        let fetched = Vec::from_iter(jobs.iter().map(read));
-        let digests = (!self.blocks.is_checked()).then(|| {
-            let bytes = fetched.iter().map(|one| match one {
-                Ok(Ok(bytes)) => &bytes[..],
-                _ => &[],
-            });
-            sha256_each(&Vec::from_iter(bytes))
-        });
-        for (number, (job, fetched)) in jobs.into_iter().zip(fetched).enumerate() {
-            let segment = job.segment;
-            let open = |sealed: Vec<u8>| {
-                let is_other = |digests: &Vec<_>| digests.get(number) != Some(&segment.block);
-                if sealed.len() > FOREIGN_BLOCK_SIZE_MAX || digests.as_ref().is_some_and(is_other) {
-                    return Err(WRONG_CID.to_owned());
-                }
-                with_hash(
-                    decrypt(opener.as_mut(), &sealed, segment.len as usize)?,
-                    &segment,
-                )
-            };
-            let opened = fetched.map(|sealed| Opened::new(sealed.and_then(open), job.parts));
-            if job.result.send(opened).is_err() {
-                return;
-            }
+    fn open(
+        &self,
+        sealed: &[u8],
+        segment: &Segment,
+        opener: Option<&mut Opener<'_>>,
+    ) -> Result<Vec<u8>, String> {
+        let is_other = !self.blocks.is_checked() && sha256(sealed) != segment.block;
+        if sealed.len() > FOREIGN_BLOCK_SIZE_MAX || is_other {
+            return Err(WRONG_CID.to_owned());
         }
+        with_hash(decrypt(opener, sealed, segment.len as usize)?, segment)
     }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use cid::Cid;
-use protocol::block::{BLOCK_SIZE_MAX, digest_of, sha256_each};
+use protocol::block::{BLOCK_SIZE_MAX, digest_of, sha256};
 
 use super::{
     Finder, Skipped,
@@ -306,8 +306,7 @@ impl PackReader {
                 found.push(block);
             }
         }
-        let digests = sha256_each(&Vec::from_iter(found.iter().map(|block| &block[..])));
-        Ok(digests.into_iter().zip(found).collect())
+        Ok(found.into_iter().map(|block| (sha256(&block), block)).collect())
     }
 
     /// Returns no bytes if the pack is missing or too short, or if the holder refuses this one file.
