@@ -1,5 +1,7 @@
 //! Finds out what each tenant may learn about a person, while the database still has her rows.
 
+use std::collections::BTreeSet;
+
 use snapshot::progress::Progress;
 use tables::database::Writer;
 
@@ -18,7 +20,7 @@ use super::{
 };
 use crate::{
     StoredMap, TenantName, TenantScope,
-    finding::{person::Person, search::Search},
+    finding::{files::Pattern, person::Person, search::Search},
 };
 use owners::PrivacyError;
 
@@ -29,6 +31,8 @@ pub(super) struct Before<'a> {
     pub(super) person: &'a Person,
     /// The person in earlier erasures.
     pub(super) former: &'a Person,
+    /// Patterns of her files, from the map and the command.
+    pub(super) patterns: &'a BTreeSet<Pattern>,
     /// Versions from the last run of the request, and afterwards for the next one.
     pub(super) known: &'a mut Known,
     /// See [`super::versions::Trail::follow`].
@@ -40,7 +44,11 @@ impl Before<'_> {
     fn search(&mut self, tenant: &TenantName) -> Result<Search<'_>, PrivacyError> {
         let scope = TenantScope::One(tenant.clone());
         let database = Box::new(&mut *self.database);
-        Search::new(self.stored, database, &scope, self.progress)
+        let mut search = Search::new(self.stored, database, &scope, self.progress)?;
+        for pattern in self.patterns {
+            search.add_pattern(pattern)?;
+        }
+        Ok(search)
     }
 
     /// Returns for each of some tenants the references that its rows contain, if it holds erased rows. All have names of
