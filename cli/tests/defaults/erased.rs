@@ -147,6 +147,22 @@ fn a_polymorphic_key_needs_its_type_to_lead_to_persons() {
 }
 
 #[test]
+fn a_key_beside_any_column_that_names_tables_needs_a_decision() {
+    for (kind, key) in [("kind", "ref"), ("target_table", "target_id")] {
+        let app = App::new(&format!(
+            "{USERS} CREATE TABLE flags (id INTEGER PRIMARY KEY, {kind} TEXT, {key} INT);
+            INSERT INTO flags VALUES (1, 'User', 7), (2, 'Note', 7);"
+        ));
+        let map = format!("subject map sqlite:app.db --reference flags.{key}=users.id");
+        app.run(&map)
+            .failed(2, &format!("when = {{ {kind} = \"User\" }}"));
+
+        app.sql(&format!("UPDATE flags SET {kind} = 'spam'"));
+        app.ok(&map);
+    }
+}
+
+#[test]
 fn the_uploads_in_the_map_of_the_home_are_erased() {
     let app = App::new(USERS);
     let map = app.ok("--quiet subject map sqlite:app.db");
@@ -302,6 +318,31 @@ fn an_erasure_follows_the_files_of_a_plan_into_its_deliveries() {
     app.ok("--home tenants/acme car export latest old.car");
     app.ok("--home node import old.car --into back");
     assert_eq!(app.files("back/media"), ["photos/b.jpg"]);
+}
+
+#[test]
+fn files_that_only_the_erasure_names_leave_the_deliveries_of_her_tenant() {
+    let app = App::new(
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1);
+        CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT);
+        INSERT INTO users VALUES (7, 1, 'alice@example.org'), (8, 1, 'bob@example.org');",
+    );
+    for path in ["1/7/a.jpg", "1/8/b.jpg"] {
+        app.0.write(&format!("media/{path}"), path);
+    }
+    let key = app.stranger("node");
+    app.ok(&format!(
+        "tenant add acme --id 1 --to {key} --tenants tenants"
+    ));
+    app.ok("plan add nightly sqlite:app.db --each-tenant tenants.id --tenants tenants --files media/{id}/**");
+    app.ok("run nightly");
+    app.ok("subject map sqlite:app.db");
+    app.ok(&format!(
+        "{ERASE} --files media/{{users.tenant_id}}/{{users.id}}/**"
+    ));
+    app.ok("--home tenants/acme car export latest old.car");
+    app.ok("--home node import old.car --into back");
+    assert_eq!(app.files("back/media"), ["1/8/b.jpg"]);
 }
 
 #[test]

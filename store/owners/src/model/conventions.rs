@@ -53,7 +53,7 @@ pub(super) struct TableConvention {
 }
 
 /// A `[[polymorphic]]` table.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PairConvention {
     key: String,

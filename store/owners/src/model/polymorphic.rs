@@ -16,12 +16,14 @@ use crate::{PrivacyError, Problem, input::Input, map::DeclaredReference};
 const TYPES_MAX: usize = 2000;
 /// Maximum length in bytes of the name of a type.
 const NAME_LEN_MAX: usize = 200;
+/// Last words in the names of columns that can have types.
+const TYPE_WORDS: &[&str] = &["type", "kind", "table", "model", "entity", "class"];
 
 struct Pair<'a> {
     table: &'a Table,
     key: usize,
     type_column: usize,
-    convention: &'static PairConvention,
+    convention: &'a PairConvention,
 }
 
 /// Parts of the name of each type, by its key in a table of types.
@@ -50,11 +52,17 @@ impl<'a> Model<'a> {
         let reference = DeclaredReference::new(from.to_owned(), to.to_owned());
         let (table, column) = self.index.schema.find_column(from)?[0];
         let key = (self.first(table).index, column);
+        let parent = self.first(self.index.schema.find_column(to)?[0].0).index;
         let Some(&type_column) = self.pairs.get(&key) else {
-            return Ok(vec![reference]);
+            let Some((type_name, value)) = self.doubtful_type(input, table, column, parent)? else {
+                return Ok(vec![reference]);
+            };
+            return Err(Problem::new(
+                format!("{type_name} names tables, so {from} may refer to others than {to}"),
+                format!("write a [[reference]] into the map, with `when = {{ {type_name} = {value:?} }}` if it does, and `via` under [personal.{}]", table.name()),
+            ).into());
         };
 
-        let parent = self.first(self.index.schema.find_column(to)?[0].0).index;
         let types = self.read_pairs(input, &[key])?;
         let naming = |parent| types.iter().filter(move |one| one.parent == parent);
         let mut fitting: Vec<&TypeInUse> = naming(Some(parent)).collect();
@@ -73,6 +81,44 @@ impl<'a> Model<'a> {
             .iter()
             .map(|one| reference.clone().only_when(type_name, &one.value));
         Ok(typed.collect())
+    }
+
+    /// Returns a column that may tell the parent of a key although their names show no pair, and its value for this parent.
+    fn doubtful_type(
+        &self,
+        input: &mut Input<'_>,
+        table: &'a Table,
+        key: usize,
+        parent: usize,
+    ) -> Result<Option<(&'a str, String)>, PrivacyError> {
+        let table = self.first(table);
+        if self.index.declared.contains_key(&(table.index, key)) || names_person(table, key) {
+            return Ok(None);
+        }
+
+        let convention = &PairConvention::default();
+        for (type_column, column) in table.columns.iter().enumerate() {
+            let is_type = |word: &String| TYPE_WORDS.contains(&word.as_str());
+            let mut pairs = self.pairs.iter();
+            let is_taken = pairs.any(|(key, &taken)| key.0 == table.index && taken == type_column);
+            if is_taken || !words(&column.name).last().is_some_and(is_type) {
+                continue;
+            }
+
+            let pair = Pair {
+                table,
+                key,
+                type_column,
+                convention,
+            };
+            for (value, parts) in self.types_in_use(input, &pair, &mut HashMap::new())? {
+                let named = self.table_of_type(table, &parts);
+                if named.is_some_and(|(named, _)| named.index == parent) {
+                    return Ok(Some((&column.name, value)));
+                }
+            }
+        }
+        Ok(None)
     }
 
     /// Reads the types of the pairs with these keys.
@@ -145,7 +191,7 @@ impl<'a> Model<'a> {
     fn types_in_use(
         &self,
         input: &mut Input<'_>,
-        pair: &Pair<'a>,
+        pair: &Pair<'_>,
         tables_of_types: &mut HashMap<usize, TypeNames>,
     ) -> Result<TypeNames, PrivacyError> {
         let mut values = BTreeSet::new();
