@@ -172,3 +172,13 @@ fn continues_the_plan_the_log_and_the_pseudonyms_of_an_earlier_release() {
         );
     }
 }
+
+#[test]
+fn rules_keep_the_last_stored_snapshot_with_a_table_that_is_then_emptied() {
+    let kept = OldHome::unpack("0.2.0-55f0600f").shell(
+        r#"sqlite3 shop.sqlite "DELETE FROM users; CREATE TABLE events AS SELECT value FROM generate_series(1, 100)"
+        souverain plan set nightly forget.keep-last=1 >&2
+        souverain run nightly"#,
+    );
+    assert!(kept.stdout.contains("before a loss in users"), "{kept:#?}");
+}

@@ -9,7 +9,7 @@ use snapshot::{
 };
 use store::Store;
 
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, input::KeyOptions, text::Printable};
 
 /// Number of rows below which a table that has filled again has lost nothing.
 const FEW_ROWS: u64 = 10;
@@ -27,6 +27,15 @@ pub(super) fn keep(
     }
     let home = session.open_home()?;
     let is_hosted = tlog::hosted::is_hosted(home.path());
+    let identities = KeyOptions::default().load_without_prompt(Some(&home));
+    let streams_of = |root| match summary::summary(store, root)? {
+        Some(summary) => Ok::<_, Error>(Some(summary.streams)),
+        // Not each stored snapshot has a summary.
+        None => Ok(identities.as_ref().ok().and_then(|identities| {
+            let open = snapshot::open::open(store, root, identities, None).ok()?;
+            Some(summary::streams(&open.manifest).collect())
+        })),
+    };
     let mut digests = HashMap::new();
     if is_hosted {
         let deliveries = session.account(&home).history()?.deliveries;
@@ -38,7 +47,7 @@ pub(super) fn keep(
     for (place, snapshot) in snapshots.iter().enumerate() {
         let contents = match digests.get(&snapshot.root) {
             Some(digest) => kept_contents(home.path(), digest)?,
-            None => summary::summary(store, &snapshot.root)?.map(contents_of),
+            None => streams_of(&snapshot.root)?.map(contents_of),
         };
         if let Some(contents) = contents {
             let ids = &snapshot.record.source_ids;
@@ -84,10 +93,10 @@ pub(super) fn keep(
     Ok(())
 }
 
-fn contents_of(summary: summary::Summary) -> Contents {
+fn contents_of(streams: Vec<summary::StreamSummary>) -> Contents {
     // Two sources can have tables with the same name.
     let mut rows = BTreeMap::<String, u64>::new();
-    for stream in summary.streams {
+    for stream in streams {
         if let Some(count) = stream.rows {
             *rows.entry(stream.name).or_default() += count;
         }

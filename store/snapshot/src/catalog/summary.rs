@@ -60,7 +60,7 @@ pub(super) fn copy(store: &Store, original: &Cid, copy: &Cid) -> Result<(), Stor
 }
 
 /// Returns the tables and file trees of a manifest.
-pub(crate) fn streams(manifest: &Manifest) -> impl Iterator<Item = StreamSummary> {
+pub fn streams(manifest: &Manifest) -> impl Iterator<Item = StreamSummary> {
     let streams = manifest.streams.iter().map(|stream| &stream.meta);
     let streams = streams.filter(|meta| matches!(meta.kind, StreamKind::Tree | StreamKind::Table));
     streams.map(|meta| StreamSummary {

@@ -30,7 +30,8 @@ impl Worker<'_> {
         {
             let fetched = fetch(self.blocks, &job.segment.cid(), self.progress);
             let opened = fetched.map(|sealed| {
-                let plain = sealed.and_then(|sealed| self.open(&sealed, &job.segment, opener.as_mut()));
+                let plain =
+                    sealed.and_then(|sealed| self.open(&sealed, &job.segment, opener.as_mut()));
                 Opened::new(plain, job.parts)
             });
             // If the reader has ended, the next permit fails.
