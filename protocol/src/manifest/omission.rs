@@ -53,6 +53,8 @@ pub enum OmissionKind {
     OwnerlessFiles,
     /// The items are pieces of the schema, such as `trigger orders.audit`, or only their kinds.
     Code,
+    /// All data, for a program that cannot read the manifest. Only the encoded contents have it.
+    Format,
     /// Kind of a later version.
     #[serde(other)]
     Other,

@@ -93,3 +93,20 @@ fn failing_holder_keeps_its_complete_delivery_and_the_server_only_the_last_one()
     };
     assert!(complete.iter().any(is_held));
 }
+
+#[test]
+fn node_takes_up_a_delivery_that_it_has_stored_without_opening_it() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    sync(&acme);
+    // A program that cannot read the manifest leaves this state.
+    let home = acme.path("home");
+    for mut subscription in delivery::subscription::list(&home).expect("reads") {
+        subscription.received.clear();
+        subscription.save(&home).expect("writes");
+    }
+
+    assert_eq!(sync(&acme).len(), 1);
+    assert!(sync(&acme).is_empty());
+}

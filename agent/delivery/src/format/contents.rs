@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use protocol::manifest::Omission;
+use protocol::manifest::{Omission, OmissionKind};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of rows whose loss from one table can be routine, whatever its name is.
@@ -87,12 +87,16 @@ struct Wire {
 
 impl Contents {
     pub(crate) fn encode(&self, salt: &[u8]) -> Vec<u8> {
-        let wire = Wire {
+        let mut wire = Wire {
             v: 1,
             salt: data_encoding::HEXLOWER.encode(salt),
             noted: true,
             contents: self.clone(),
         };
+        // A node shows the items of a kind that it does not know.
+        let advice = vec!["upgrade it to open this delivery".to_owned()];
+        let omissions = &mut wire.contents.omissions;
+        omissions.push(Omission::new(OmissionKind::Format, advice));
         serde_json::to_vec(&wire).expect("plain structures serialize")
     }
 
@@ -103,7 +107,9 @@ impl Contents {
 
     /// Returns the list, and true if the server has made notes of the persons in its delivery.
     pub(crate) fn parse_noted(bytes: &[u8]) -> Option<(Self, bool)> {
-        let wire: Wire = serde_json::from_slice(bytes).ok()?;
+        let mut wire: Wire = serde_json::from_slice(bytes).ok()?;
+        let omissions = &mut wire.contents.omissions;
+        omissions.retain(|omission| omission.kind != OmissionKind::Format);
         (wire.v == 1).then_some((wire.contents, wire.noted))
     }
 

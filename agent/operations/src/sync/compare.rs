@@ -120,6 +120,32 @@ impl Receiver<'_, '_> {
         Ok(is_readable)
     }
 
+    /// Returns the first delivery that the home could not open when it came, and can now, as after an upgrade.
+    pub(super) fn first_opened_since(&self, history: &History) -> Result<Option<u64>, Error> {
+        let subscription = &*self.subscription;
+        let waits = |one: &&Delivery| {
+            let newest = subscription.received.get(&one.plan);
+            (subscription.mirrors.wanted_from()..subscription.handled).contains(&one.seq)
+                && newest.is_none_or(|newest| newest.seq < one.seq)
+                && !self.is_for_earlier_key(one)
+        };
+        let mut waiting = history.deliveries.iter().filter(waits).peekable();
+        let identities = waiting
+            .peek()
+            .and_then(|_| FurtherKeys::of(subscription).load_ready(self.home));
+        let Some(identities) = identities else {
+            return Ok(None);
+        };
+
+        let store = self.session.open_store_to_write("sync")?;
+        let listed = catalog::listed(&store)?;
+        let opens = |root: &Cid| {
+            listed.iter().any(|one| one.root == *root)
+                && snapshot::open::open(&store, root, &identities, None).is_ok()
+        };
+        Ok(waiting.find(|one| opens(&one.root)).map(|one| one.seq))
+    }
+
     /// Stages what the manifest says, and returns the gaps that are new since the last `good` delivery.
     /// Returns `None` if the home has a key that should open the snapshot, and does not.
     pub(super) fn describe(

@@ -95,6 +95,7 @@ impl Receiver<'_, '_> {
         let home = self.home.path();
         let tenant = &self.subscription.tenant.clone();
         let handled = self.subscription.handled;
+        let unconfirmed = self.first_opened_since(history)?;
         // Before the deliveries, so that a failure among them keeps no leaked key in use.
         let identities = || {
             KeyOptions::default()
@@ -113,7 +114,7 @@ impl Receiver<'_, '_> {
         if history.left.is_none() {
             subscribed_keys::warn(self.session, self.home, self.subscription)?;
         }
-        if handled == size && self.subscription.mirrors.missed.is_empty() {
+        if handled == size && self.subscription.mirrors.missed.is_empty() && unconfirmed.is_none() {
             let deliveries = 0;
             return (self.on_event)(Event::Complete { tenant, deliveries });
         }
@@ -126,7 +127,8 @@ impl Receiver<'_, '_> {
         news::warn_of_promises(self.session, history, handled)?;
         // First, so that no restore of a new delivery lacks them.
         self.receive_erasures(history)?;
-        let from = handled.max(self.subscription.mirrors.wanted_from());
+        let from = unconfirmed.unwrap_or(handled);
+        let from = from.max(self.subscription.mirrors.wanted_from());
         let received = self.receive_all(history, from);
         let remembered = self.remember_sizes(history);
         let deliveries = received?;

@@ -306,7 +306,10 @@ impl PackReader {
                 found.push(block);
             }
         }
-        Ok(found.into_iter().map(|block| (sha256(&block), block)).collect())
+        Ok(found
+            .into_iter()
+            .map(|block| (sha256(&block), block))
+            .collect())
     }
 
     /// Returns no bytes if the pack is missing or too short, or if the holder refuses this one file.

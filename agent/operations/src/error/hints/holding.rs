@@ -18,7 +18,7 @@ impl Explain for PeerError {
                 "try again when `souverain agent run` runs on the peer; blocks that have arrived are kept",
             ),
             Self::Refused(refusal) => refusal.advice(),
-            Self::Unexpected => failed("use the same version of souverain on both nodes"),
+            Self::Unexpected => failed("upgrade souverain on the node with the older version"),
             Self::Receipt => unverified(
                 "if the peer has a new log or key, add its new invite with `souverain peer add`; otherwise use another holder",
             ),
@@ -87,7 +87,7 @@ impl Explain for Refusal {
                 "`souverain peer list` on the peer shows how much of this node's log it has"
             }
             Self::Busy => "try again later",
-            Self::Malformed => "use the same version of souverain on both nodes",
+            Self::Malformed => "upgrade souverain on the node with the older version",
             Self::DiskFull | Self::Failed => {
                 "tell its operator; the output of the peer's agent names the cause"
             }
