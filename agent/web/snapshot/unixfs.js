@@ -9,7 +9,7 @@ import { murmur64 } from './murmur.js';
 import { DIRECTORY, FILE, SHARD, encodeNode, parseNode, totalSize } from './node.js';
 
 /** The size above which a directory is sharded, by the version of the format. */
-export const SHARD_ABOVE = { 1: 256 << 10, 2: 16 << 10 };
+export const SHARD_ABOVE = { 1: 256 << 10, 2: 16 << 10, 3: 16 << 10 };
 const SHARD_DEPTH_MAX = 8;
 
 /** @typedef {Pick<Place, 'block'>} Blocks */

@@ -191,7 +191,7 @@ class Check {
  * @param {Place} place
  * @param {Link} link
  * @param {Map<string, number> | undefined} sizes those of the objects, if none is damaged
- * @param {1 | 2} version
+ * @param {1 | 2 | 3} version
  */
 async function checkObjects(place, link, sizes, version) {
   const folders = await readDirectory(place, link.cid);
