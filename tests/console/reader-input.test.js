@@ -14,7 +14,7 @@ setUp(async () => {
     souverain export sqlite:app.sqlite files; souverain car export latest good.car; souverain get latest later
     age-keygen -o other.txt; age-keygen -y other.txt > public.txt; head -c 2000000 good.car > truncated.car
     age -d -i ${KEY} later/capsule.age > capsule.txt
-    age -d -i capsule.txt later/manifest.age | zstd -dc | sed '1s/2/3/' > manifest.txt; rm later/manifest.age
+    age -d -i capsule.txt later/manifest.age | zstd -dc | sed '1s/$/0/' > manifest.txt; rm later/manifest.age
     zstd -c manifest.txt | age -r "$(age-keygen -y capsule.txt)" > later/manifest.age`);
   // The largest object is a part of the photo.
   const [bytes, object] = ['good.car', await shell('ls -S later/s/*/* | sed -n 1p')].map((name) => readFileSync(path(name)));

@@ -70,16 +70,17 @@ test('a malformed label is refused, and one for a missing name gives a warning',
   }
 });
 
-test('a workbook has the generated columns, and the download of a person names them', () => {
+test('a workbook has the generated columns, also in the download of a person', () => {
   service.souverain('import', 'shop.car', '--into', 'plain', '--format', 'xlsx');
   service.souverain('subject', 'export', 'bob@example.org', '-o', 'bob', '--format', 'xlsx');
-  for (const [folder, sheet, cells] of [['plain', 2, />due<.*>is paid</], ['bob', 3, />bills<.*>due<.*>net \* 1.2<.*>is paid</]]) {
+  for (const folder of ['plain', 'bob']) {
     const { path } = service.files(folder).find((file) => file.path.endsWith('.xlsx'));
     service.run('python3', ['-m', 'zipfile', '--extract', path, `${path}.parts`]);
-    assert.match(readFileSync(service.path(`${path}.parts/xl/worksheets/sheet${sheet}.xml`), 'utf8'), cells);
+    assert.match(readFileSync(service.path(`${path}.parts/xl/worksheets/sheet2.xml`), 'utf8'), />due<.*>is paid<.*>1.2e-300</i);
   }
-  assert.deepEqual(JSON.parse(readFileSync(service.path('bob/fields.json'))).find(({ table }) => table === 'bills').generated, LACKING);
-  assert.match(readFileSync(service.path('bob/index.html'), 'utf8'), /due = net \* 1.2/);
+  const { fields } = JSON.parse(readFileSync(service.path('bob/fields.json'))).find(({ table }) => table === 'bills');
+  assert.deepEqual(fields.slice(-2).map(({ name }) => name), ['due', 'is paid']);
+  assert.match(readFileSync(service.path('bob/index.html'), 'utf8'), /1.2e-300/i);
 });
 
 test('the tenant of a masked copy is masked too', async () => {

@@ -149,7 +149,7 @@ test('large files and sharded directories read back', async () => {
   const [builder, place] = [new Builder(blocks), { block: async (cid) => blocks.get(cid) }];
   const content = new Uint8Array(noise.update(Buffer.alloc(2_500_000)));
   assert.deepEqual(await readFile(place, (await builder.file('a', content)).cid, content.length), content);
-  const cid = await cidOf(RAW, vector('snapshot/root.txt'));
+  const cid = await cidOf(RAW, Buffer.from('bafybeifdh5emp7wpau6rs5n5grnp4oklph46wgaypjeaqphao33ss4dbhq\n'));
   const entries = Array.from({ length: 1000 }, (_, i) => ({ name: `entry with a long name ${i}`, cid, size: 60 }));
   const directory = await builder.directory('', entries);
   // The CID is that of `ipfs add` with the same threshold.
