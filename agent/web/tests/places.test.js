@@ -8,7 +8,7 @@ import { RAW, cidBytes, cidOf } from '../snapshot/cid.js';
 import { openCar, openFolder, openGateway } from '../snapshot/places.js';
 import { openSnapshot } from '../snapshot/snapshot.js';
 import { Builder, readDirectory, readFile } from '../snapshot/unixfs.js';
-import { Scratch, bytesOf, collect, openBytes, openFirst, seeded, tableOf, textOf, vector } from './support.js';
+import { Scratch, bytesOf, collect, openBytes, openFirst, seeded, tableOf, textOf } from './support.js';
 
 const ROWS = 20_000;
 const scratch = new Scratch();
