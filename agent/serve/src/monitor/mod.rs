@@ -21,7 +21,7 @@ use self::{homes::Homes, roster::RosterCheck};
 use crate::{
     Failure, Service, agents,
     continuous::{self, ContinuousRuns},
-    error::Result,
+    error::{Result, ServeError},
     subjects,
     tenants::{OWN_TENANT, Tenant},
 };
@@ -59,10 +59,12 @@ pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
     }
 }
 
-/// Returns the failure that a check has found. An outage is none, and does not show that there is none.
+/// Returns the failure that a check has found.
+///
+/// An outage or a failure of the server's database is none, and does not show that there is none.
 fn problem(checked: Result<()>) -> Result<Option<Failure>> {
     match checked {
-        Err(error) if error.is_outage() => Err(error),
+        Err(error) if error.is_outage() || matches!(error, ServeError::Database(_)) => Err(error),
         checked => Ok(checked.err().map(|error| error.failure())),
     }
 }
