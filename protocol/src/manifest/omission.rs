@@ -35,11 +35,11 @@ pub enum OmissionKind {
     ColumnsOfOthers,
     /// The item is a `TABLE.COLUMN` that is blank in the rows of others.
     Secrets,
-    /// The same for the secret members of JSON.
+    /// The item is a `TABLE.COLUMN` whose secret members of JSON are blank.
     SecretMembers,
-    /// The same for the settings that have the name of a secret.
+    /// The item is a `TABLE.COLUMN` that is blank in settings with the name of a secret.
     SecretSettings,
-    /// The same for the settings that have a secret in their text.
+    /// The item is a `TABLE.COLUMN` that is blank in settings with a secret in their text.
     SecretTexts,
     /// The items are keys of some rows that are left out because they refer to others.
     Rows,

@@ -46,10 +46,10 @@ impl TryFrom<String> for Engine {
 
     fn try_from(name: String) -> Result<Self, InvalidEngine> {
         let is_valid = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-        match (1..=ENGINE_LEN_MAX).contains(&name.len()) && name.bytes().all(is_valid) {
-            true => Ok(Self(name.into())),
-            false => Err(InvalidEngine),
+        if !(1..=ENGINE_LEN_MAX).contains(&name.len()) || !name.bytes().all(is_valid) {
+            return Err(InvalidEngine);
         }
+        Ok(Self(name.into()))
     }
 }
 

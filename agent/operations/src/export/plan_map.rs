@@ -98,7 +98,7 @@ pub(crate) struct Proposal {
 
 /// Removes the tables that a map no longer lists from the file [`SEEN`].
 ///
-/// That file gains nothing from an acceptance. A deployment can bring back the earlier map, and what only the new one withholds must then wait again.
+/// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
 pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(), Error> {
     let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
     let Some(mut kept) = kept.and_then(|map| map.seen) else {
