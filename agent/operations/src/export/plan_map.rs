@@ -96,6 +96,14 @@ pub(crate) struct Proposal {
     pub(crate) seen: Seen,
 }
 
+/// Adds entries to the file [`SEEN`].
+fn keep_seen(home: &Path, plan: &str, found: Seen) -> Result<(), Error> {
+    let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
+    let mut kept = kept.and_then(|map| map.seen).unwrap_or_default();
+    kept.complete(found);
+    plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
+}
+
 /// Removes the tables that a map no longer lists from the file [`SEEN`].
 ///
 /// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
@@ -113,6 +121,27 @@ pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(
 impl TenantOptions {
     /// Returns the same as [`TenantOptions::request`], and drafts or translates the owners that its map lacks.
     pub(super) fn mapped_request(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+        options: &SourceOptions,
+        occasion: Occasion<'_>,
+    ) -> Result<Request, Error> {
+        let mut request = self.completed_request(session, database, options, occasion)?;
+        let Some(home) = self.plan_home(session).filter(|_| occasion.saves) else {
+            return Ok(request);
+        };
+
+        // Only a decision ends the wait of a shared table, not the deletion of the row that began it.
+        let met = tenant::newly_met_types(database, &request, &session.progress)?;
+        if !met.types.is_empty() {
+            keep_seen(&home, &self.plan, met.clone())?;
+            request.map.seen.get_or_insert_default().complete(met);
+        }
+        Ok(request)
+    }
+
+    fn completed_request(
         &self,
         session: &Session,
         database: &mut dyn Database,
@@ -168,15 +197,10 @@ impl TenantOptions {
         }
 
         if let Some(home) = &home {
-            let path = plan_files::path(home, &self.plan, SEEN);
             let found =
                 tenant::newly_seen(database, &example, earlier.as_ref(), &session.progress)?;
             if occasion.saves {
-                let mut kept = read_if_any(&path)?
-                    .and_then(|map| map.seen)
-                    .unwrap_or_default();
-                kept.complete(found.clone());
-                plan_files::keep(home, &self.plan, SEEN, kept.to_toml().as_bytes())?;
+                keep_seen(home, &self.plan, found.clone())?;
             }
             request.map.seen.get_or_insert_default().complete(found);
         }

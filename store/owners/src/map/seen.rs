@@ -1,6 +1,6 @@
 //! The tables, columns and code that the operator has seen. Anything else is new, and waits for a decision.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use tables::schema::{Schema, Table};
@@ -39,6 +39,8 @@ pub struct Seen {
     pub tables: BTreeMap<String, Vec<String>>,
     /// Digest of each piece of code, by its name.
     pub code: BTreeMap<String, String>,
+    /// Types that a round has met in a polymorphic link, and that the map lacked. They count as in use after their rows are gone.
+    pub types: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl Map {
@@ -57,10 +59,13 @@ impl Map {
 }
 
 impl Seen {
-    /// Adds the tables and the code of another list, as far as this one lacks them.
+    /// Adds the entries of another list, as far as this one lacks them.
     pub fn complete(&mut self, mut other: Self) {
         other.tables.append(&mut self.tables);
         other.code.append(&mut self.code);
+        for (link, types) in &mut self.types {
+            other.types.entry(link.clone()).or_default().append(types);
+        }
         *self = other;
     }
 
@@ -93,6 +98,10 @@ impl Seen {
     pub fn to_toml(&self) -> String {
         let mut map = DocumentMut::new();
         self.write(&mut map);
+        for (link, types) in &self.types {
+            let types: Value = types.iter().collect();
+            section(section(&mut map, "seen"), "types").insert(link, types.into());
+        }
         map.to_string()
     }
 

@@ -1,18 +1,19 @@
 //! Finds the references that give the rows of a shared table to tenants, such as `tenant_templates.template_id`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use tables::schema::Table;
 
 use super::{
     columns::ColumnId,
-    waiting::{Review, TableDoubt, Waiting},
+    doubts::TableDoubt,
+    waiting::{Review, Waiting},
 };
 use crate::{
     PrivacyError,
     input::Input,
     map::{Missing, Owner, OwnerLine, seen},
-    model::{TypeInUse, names::short_name, purposes},
+    model::{TypeInUse, names::short_name, purposes, values},
 };
 
 /// Words in the name of a reference to a row that only its referrer has.
@@ -36,7 +37,7 @@ impl Review<'_> {
     }
 
     /// Reads the types that the map lacks in the polymorphic pairs which can give shared rows to owners.
-    pub(super) fn new_types(&self, input: &mut Input<'_>) -> Result<Vec<TypeInUse>, PrivacyError> {
+    pub(crate) fn new_types(&self, input: &mut Input<'_>) -> Result<Vec<TypeInUse>, PrivacyError> {
         let can_be_private =
             |table: &Table| self.is_shared(table.index) && !purposes::is_public_list(table);
         let pairs = self.model.pairs.keys().copied();
@@ -81,6 +82,35 @@ impl Review<'_> {
             value: found.value.clone(),
             is_named: named.is_some(),
         })
+    }
+
+    /// Returns the doubt about a shared table if one of the waiting `columns` sorts its rows into groups.
+    ///
+    /// Whatever its name, such a column can say who may have a row. The same value in all rows, or another in each, does not.
+    pub(super) fn new_groups(
+        &self,
+        input: &mut Input<'_>,
+        shared: &Table,
+        columns: &[usize],
+    ) -> Result<Option<TableDoubt>, PrivacyError> {
+        if columns.is_empty() || purposes::is_public_list(shared) {
+            return Ok(None);
+        }
+
+        let mut kinds = vec![HashSet::new(); columns.len()];
+        let row_count = input.rows(shared, columns, |row| {
+            for (kinds, &column) in kinds.iter_mut().zip(columns) {
+                let domain = &shared.columns[column].domain;
+                let value = row.value(column)?;
+                kinds.insert(value.map(|value| values::hash(domain, &value.text)));
+            }
+            Ok(())
+        })?;
+
+        // In two rows, two values can be two groups.
+        let sorts = |kinds: &HashSet<_>| (2..row_count.max(3)).contains(&(kinds.len() as u64));
+        let found = kinds.iter().position(sorts);
+        Ok(found.map(|at| TableDoubt::Grouped(shared.label(columns[at]))))
     }
 
     /// Returns true if a shared table waits because of this column.

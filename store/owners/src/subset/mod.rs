@@ -5,6 +5,7 @@
 mod assignments;
 pub mod columns;
 mod crossings;
+pub(crate) mod doubts;
 pub mod edges;
 pub mod graph;
 mod guests;

@@ -7,50 +7,31 @@ use std::{
 
 use tables::schema::{ConstraintKind, Schema, Table};
 
-use super::{Scope, columns::ColumnId, moves::Move, owners::decisions::DRAFT_HINT};
+use super::{
+    Scope,
+    columns::ColumnId,
+    doubts::{ColumnDoubt, TableDoubt},
+    moves::Move,
+};
 use crate::{
-    PrivacyError, Problem,
+    PrivacyError,
     input::Input,
     map::{Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar, seen},
     model::{Model, TypeInUse, constants::has_secret_default, names::short_name, purposes},
 };
 
-/// Reason why a column waits.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ColumnDoubt {
-    /// Nothing else speaks against it.
-    New,
-    Credential,
-    Note,
-    /// The map hides a column with this name, which is gone.
-    Successor(String),
-}
-
-/// Reason why a table waits.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum TableDoubt {
-    NoLine,
-    /// Only a pattern, or the schema of the tenant, gives the table an owner.
-    New,
-    /// Each tenant gets all rows, but this column can now name their owner.
-    Divided(String),
-    /// Each tenant gets all rows, but this column of another table can now give them to single owners.
-    Assigned(String),
-    /// Each tenant gets all rows, but a new type in a polymorphic link can give them to single owners.
-    Typed {
-        link: String,
-        value: String,
-        /// False if the type names no table, and so can mean any.
-        is_named: bool,
-    },
-    /// A key or the owner needs this waiting column.
-    Needs(String),
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     pub tables: BTreeMap<usize, TableDoubt>,
     pub columns: BTreeMap<ColumnId, ColumnDoubt>,
+}
+
+impl Waiting {
+    /// Lets a table wait as a whole.
+    fn hold(&mut self, table: usize, doubt: TableDoubt) {
+        self.columns.retain(|id, _| id.0 != table);
+        self.tables.insert(table, doubt);
+    }
 }
 
 /// Comparison of a schema with its map.
@@ -130,24 +111,29 @@ impl<'a> Review<'a> {
                 waiting.tables.insert(table.index, doubt);
                 continue;
             }
+
+            let mut new = Vec::new();
             for column in 0..table.columns.len() {
-                let doubt = self.column_doubt(table, column);
-                waiting
-                    .columns
-                    .extend(doubt.map(|doubt| ((table.index, column), doubt)));
+                let Some(doubt) = self.column_doubt(table, column) else {
+                    continue;
+                };
+                new.extend((doubt == ColumnDoubt::New).then_some(column));
+                waiting.columns.insert((table.index, column), doubt);
+            }
+            if self.is_shared(table.index)
+                && let Some(doubt) = self.new_groups(input, table, &new)?
+            {
+                waiting.hold(table.index, doubt);
             }
         }
 
-        while let Some((at, name)) = self.child_of_divided(&waiting) {
-            waiting.columns.retain(|id, _| id.0 != at);
-            waiting.tables.insert(at, TableDoubt::Divided(name));
+        while let Some((at, doubt)) = self.child_of_divided(&waiting) {
+            waiting.hold(at, doubt);
         }
 
         for (at, column) in self.needed(&waiting) {
-            let table = &self.schema.tables[at];
-            waiting.columns.retain(|id, _| id.0 != at);
-            let name = table.columns[column].name.clone();
-            waiting.tables.insert(at, TableDoubt::Needs(name));
+            let name = self.schema.tables[at].columns[column].name.clone();
+            waiting.hold(at, TableDoubt::Needs(name));
         }
         Ok(waiting)
     }
@@ -339,36 +325,31 @@ impl<'a> Review<'a> {
         Some(table.columns[column].name.clone())
     }
 
-    /// Returns a shared table with its column that refers to one whose rows can now have owners.
-    fn child_of_divided(&self, waiting: &Waiting) -> Option<(usize, String)> {
-        let is_divided = |at: &usize| {
-            matches!(
-                waiting.tables.get(at),
-                Some(
-                    TableDoubt::Divided(_)
-                        | TableDoubt::Assigned(_)
-                        | TableDoubt::Typed { is_named: true, .. }
-                )
-            )
-        };
-        if !waiting.tables.keys().any(is_divided) {
+    /// Returns a shared table that refers to one whose rows can now have owners, and the doubt that follows from that.
+    fn child_of_divided(&self, waiting: &Waiting) -> Option<(usize, TableDoubt)> {
+        if waiting.tables.is_empty() {
             return None;
         }
 
-        let mut shared = self.schema.user_tables().filter(|table| {
-            self.is_shared(table.index)
-                && matches!(
-                    waiting.tables.get(&table.index),
-                    None | Some(TableDoubt::New)
-                )
-        });
-        shared.find_map(|table| {
-            let column = (0..table.columns.len()).find(|&column| {
-                !self.plain.contains(&(table.index, column))
-                    && self.parents(table, column).iter().any(is_divided)
-            })?;
-            Some((table.index, table.columns[column].name.clone()))
-        })
+        let is_open = |table: &&Table| {
+            let doubt = waiting.tables.get(&table.index);
+            self.is_shared(table.index) && matches!(doubt, None | Some(TableDoubt::New))
+        };
+        let mut inherited = Vec::new();
+        for table in self.schema.user_tables().filter(is_open) {
+            let links = (0..table.columns.len())
+                .filter(|&column| !self.plain.contains(&(table.index, column)));
+            for column in links {
+                let parents = self.parents(table, column).into_iter();
+                let doubts = parents.filter_map(|parent| waiting.tables.get(&parent));
+                let doubts = doubts.filter_map(|one| one.of_child(&table.columns[column].name));
+                inherited.extend(doubts.map(|doubt| (table.index, doubt)));
+            }
+        }
+        // An owner goes first, because accepting a mere group changes no line.
+        inherited
+            .into_iter()
+            .min_by_key(|(_, doubt)| matches!(doubt, TableDoubt::Grouped(_)))
     }
 
     /// Returns the tables that a column refers to, by a declaration or by its name.
@@ -480,54 +461,4 @@ pub(crate) fn is_structural(schema: &Schema, table: &Table, column: usize) -> bo
             matches!(one.kind, ConstraintKind::Partitioning)
                 && schema.mentioned(table, &one.expression).contains(&column)
         })
-}
-
-impl TableDoubt {
-    pub(crate) fn problem(&self, table: &Table) -> Problem {
-        let name = table.name();
-        let what = match self {
-            Self::NoLine => format!("the map gives the table {name} no owner"),
-            Self::New => format!("the table {name} is new, and the map does not name it"),
-            Self::Divided(column) => {
-                let line = format!("\"{name}.{column}\" = \"none\"");
-                return divided(name, column, &format!("write {line} under [links]"));
-            }
-            Self::Assigned(label) => {
-                return divided(name, label, &format!("give {label} its line under [links]"));
-            }
-            Self::Typed { link, value, .. } => {
-                let remedy = format!("add the type to the line of {link} under [links]");
-                return divided(name, &format!("the type {value} of {link}"), &remedy);
-            }
-            Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
-        };
-        Problem::new(what, DRAFT_HINT)
-    }
-}
-
-/// `remedy` keeps the table for everybody.
-fn divided(table: &str, column: &str, remedy: &str) -> Problem {
-    Problem::new(
-        format!("the table {table} is for everybody, but {column} can now say who may have a row"),
-        format!(
-            "if each tenant may still have all rows, {remedy}; otherwise run `souverain plan accept PLAN`, and check its line under [owners]"
-        ),
-    )
-}
-
-impl ColumnDoubt {
-    pub(crate) fn problem(&self, label: &str) -> Problem {
-        let (what, hint) = match self {
-            Self::New | Self::Note => (format!("the column {label} is new"), DRAFT_HINT),
-            Self::Credential => (
-                format!("the column {label} looks like a credential"),
-                "list it in `withhold` of the map, or in `not-secret` if tenants may have it; `souverain plan accept PLAN` withholds it",
-            ),
-            Self::Successor(old) => (
-                format!("the map hides {old}, and {label} may be that column under another name"),
-                "correct that entry, or name the column in `withhold` or `not-secret`; `souverain plan accept PLAN` withholds it",
-            ),
-        };
-        Problem::new(what, hint)
-    }
 }

@@ -23,8 +23,10 @@ use crate::{
     },
     model::{Model, TableKind, purposes},
     subset::{
-        Request, Scope, translation,
-        waiting::{ColumnDoubt, Review, TableDoubt, Waiting},
+        Request, Scope,
+        doubts::{ColumnDoubt, TableDoubt},
+        translation,
+        waiting::{Review, Waiting},
         withheld::fixed_columns,
     },
 };
@@ -144,6 +146,33 @@ pub fn newly_seen(
     Ok(found)
 }
 
+/// Returns a list with the types that can give shared rows to single tenants, and that neither the map nor its list has.
+pub fn newly_met_types(
+    database: &mut dyn Database,
+    request: &Request,
+    progress: &Progress,
+) -> Result<Seen, PrivacyError> {
+    let schema = Schema::read(database.description())?;
+    let mut input = Input::new(Box::new(database), progress);
+    let declared = &request.map;
+    let model = Model::new(&schema, declared)?;
+    let map = declared.resolve(&schema)?;
+    let scope = Scope::locate(&mut input, &schema, &model, &mut map.clone(), request)?;
+
+    let mut found = Seen::default();
+    for one in Review::new(&schema, &model, declared, &map, &scope).new_types(&mut input)? {
+        let link = schema.tables[one.key.0].label(one.key.1);
+        let earlier = declared
+            .seen
+            .as_ref()
+            .and_then(|seen| seen.types.get(&link));
+        if earlier.is_none_or(|types| !types.contains(&one.value)) {
+            found.types.entry(link).or_default().insert(one.value);
+        }
+    }
+    Ok(found)
+}
+
 /// Prepares the text of a map for a draft: applies the renames, decides on the new columns, and counts all tables as seen.
 ///
 /// Removes the lines that have lost their meaning from the text and from the request, so that the draft proposes others.
@@ -256,6 +285,7 @@ impl Change {
             TableDoubt::Typed {
                 is_named: false, ..
             }
+            | TableDoubt::Grouped(_)
             | TableDoubt::Needs(_) => return None,
             TableDoubt::New if !review.is_delicate(table) => return None,
             TableDoubt::Divided(column) => {

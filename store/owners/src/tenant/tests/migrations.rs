@@ -8,7 +8,7 @@ use snapshot::progress::Progress;
 use super::{outcome, owners::Application, sample::Sample};
 use crate::{
     subset::{ForeignRows, Request},
-    tenant::{TenantSource, draft_for_plan, newly_seen},
+    tenant::{TenantSource, draft_for_plan, newly_met_types, newly_seen},
 };
 
 const SHOP: &str = "
@@ -274,6 +274,69 @@ fn shared_table_waits_for_a_new_type_in_a_link_that_can_give_its_rows_to_tenants
             waiting.is_empty() && rows.contains("red"),
             "{kind}: {waiting}"
         );
+    }
+}
+
+#[test]
+fn wait_for_a_new_type_outlasts_its_row() {
+    let sql = format!(
+        "{SHOP} CREATE TABLE shares (tenant_id INT, item_type TEXT, item_id INT, role TEXT)"
+    );
+    let map = format!("{MAP}shares = {{ column = 'tenant_id' }}\n");
+    let shared = Sample::new(sql, map).migrated(
+        "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shares VALUES (2, 'Colour', 2, 'owner')",
+    );
+    let met = newly_met_types(&mut *shared.open(), &shared.of_plan(), &Progress::default());
+
+    let types = met.unwrap().to_toml();
+    let types = &types[types.find("[seen.types]").unwrap()..];
+    let sql = format!("{}; DELETE FROM shares", shared.sql);
+    let mut sample = Sample::new(sql, format!("{}\n{types}", shared.map));
+    assert_eq!(sample.delivery().1, "colours");
+
+    sample.accept();
+    let (rows, waiting) = sample.delivery();
+    assert!(
+        waiting.is_empty() && !rows.contains("THEIRS"),
+        "{}",
+        sample.map
+    );
+}
+
+#[test]
+fn shared_table_waits_with_its_children_for_a_new_column_that_sorts_its_rows() {
+    let sql = format!(
+        "{SHOP} INSERT INTO colours VALUES (2, 'blue'), (3, 'green');
+        CREATE TABLE shades (colour_id INT REFERENCES colours, name TEXT); INSERT INTO shades VALUES (3, 'olive')"
+    );
+    let shop = Sample::new(sql, format!("{MAP}shades = 'everybody'\n"));
+    let filled = |value: &str| {
+        shop.migrated(&format!(
+            "ALTER TABLE colours ADD stufe; UPDATE colours SET stufe = {value}"
+        ))
+    };
+
+    for value in ["id = 3", "CASE id WHEN 3 THEN 'birch' END"] {
+        let mut sample = filled(value);
+        let (rows, waiting) = sample.delivery();
+        assert!(
+            waiting.contains("colours") && waiting.contains("shades"),
+            "{waiting}"
+        );
+        assert!(rows.contains("anvil") && !rows.contains("green") && !rows.contains("olive"));
+
+        sample.accept();
+        let (rows, waiting) = sample.delivery();
+        assert!(
+            waiting.is_empty() && rows.contains("olive"),
+            "{}",
+            sample.map
+        );
+    }
+    for value in ["NULL", "0", "upper(name)"] {
+        let (rows, waiting) = filled(value).delivery();
+        assert_eq!(waiting, "colours.stufe");
+        assert!(rows.contains("green") && rows.contains("olive"), "{rows}");
     }
 }
 
