@@ -182,3 +182,21 @@ fn rules_keep_the_last_stored_snapshot_with_a_table_that_is_then_emptied() {
     );
     assert!(kept.stdout.contains("before a loss in users"), "{kept:#?}");
 }
+
+#[test]
+fn rules_keep_the_stored_snapshots_that_a_home_without_its_key_cannot_count() {
+    let home = OldHome::unpack("0.2.0-55f0600f");
+    let kept = home.shell(
+        r#"sqlite3 shop.sqlite "DELETE FROM users; CREATE TABLE events AS SELECT value FROM generate_series(1, 100)"
+        souverain plan set nightly forget.keep-last=1 >&2
+        mv "$SOUVERAIN_HOME/identity.txt" offline.txt
+        souverain run nightly"#,
+    );
+    assert!(kept.stdout.contains("rows not counted"), "{kept:#?}");
+
+    let accepted = home.shell("souverain run nightly --accept-smaller");
+    assert!(
+        !accepted.stdout.contains("rows not counted"),
+        "{accepted:#?}"
+    );
+}

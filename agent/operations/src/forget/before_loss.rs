@@ -44,23 +44,44 @@ pub(super) fn keep(
 
     // The first source is the database of a delivery, whose folders can come and go.
     let mut all_series = BTreeMap::<_, Vec<_>>::new();
+    let mut uncounted = Vec::new();
     for (place, snapshot) in snapshots.iter().enumerate() {
         let contents = match digests.get(&snapshot.root) {
             Some(digest) => kept_contents(home.path(), digest)?,
             None => streams_of(&snapshot.root)?.map(contents_of),
         };
-        if let Some(contents) = contents {
-            let ids = &snapshot.record.source_ids;
-            let sources = if is_hosted {
-                &ids[..ids.len().min(1)]
-            } else {
-                &ids[..]
-            };
-            all_series
+        let ids = &snapshot.record.source_ids;
+        let sources = if is_hosted {
+            &ids[..ids.len().min(1)]
+        } else {
+            &ids[..]
+        };
+        match contents {
+            Some(contents) => all_series
                 .entry(sources)
                 .or_default()
-                .push((place, contents));
+                .push((place, contents)),
+            None if !is_hosted && !snapshot.has_accepted_losses() => {
+                uncounted.push((place, sources))
+            }
+            None => {}
         }
+    }
+
+    // Any snapshot whose rows are unknown can be the last one before a loss.
+    uncounted.retain(|(place, sources)| {
+        let mut series = all_series.get(sources).into_iter().flatten();
+        reasons[*place].is_empty() && series.any(|(_, contents)| !contents.tables.is_empty())
+    });
+    for (place, _) in &uncounted {
+        reasons[*place].push(Reason::Loss("rows not counted".to_owned()));
+    }
+    if !uncounted.is_empty() {
+        let text = format!(
+            "snapshots that stay, because this home cannot count their rows without its key: {}; if no table has lost rows since, run `{command}`",
+            uncounted.len()
+        );
+        session.caution("earlier-loss", Printable(&text))?;
     }
 
     for series in all_series.values() {
