@@ -196,7 +196,15 @@ impl Tenant {
             State::Delivered => plan.delivered_ms,
             _ => plan.received_ms,
         };
-        TenantStatus { since_ms, ..status }
+        // A node confirms only what it can open, so the server cannot tell these causes apart.
+        let hint = (status.state == State::NotFetched).then(|| {
+            "a node that fetches nothing for long is off, lacks its key, or needs an upgrade: `souverain sync` there says which".to_owned()
+        });
+        TenantStatus {
+            hint,
+            since_ms,
+            ..status
+        }
     }
 
     fn describe_stop(&self) -> Option<Failure> {

@@ -36,6 +36,11 @@ pub(super) fn print(context: &Context, all: &Tenants<'_>) -> Result<(), Error> {
         }
     }
     list.finish(ui, "`souverain tenant list`")?;
+    let unfetched = all.each.iter().find(|one| one.state == "not_fetched");
+    if let Some(hint) = unfetched.and_then(|one| one.hint) {
+        ui.note(format!("  {}", Printable(hint)));
+    }
+
     let mut disks = all.disks.iter().filter(|disk| !disk.shared || ui.is_json());
     disks.try_for_each(|disk| print_disk(context, disk))
 }
