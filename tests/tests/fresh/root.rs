@@ -465,6 +465,15 @@ fn skipped_plans(node: &Sandbox) -> Value {
     of_type(&node.objects(&["status", "--json"]), "subscription")[0]["skipped"].clone()
 }
 
+#[test]
+fn status_names_an_old_program_as_a_cause_of_a_missing_receipt() {
+    let (server, _serving, node) = with_node();
+    server.run(&["status"]).exited(0, "needs an upgrade");
+
+    node.ok(&["sync"]);
+    assert!(!server.run(&["status"]).stderr.contains("needs an upgrade"));
+}
+
 /// Returns a running server with one delivery, and a node that has not fetched it.
 fn with_node() -> (Sandbox, RunningAgent, Sandbox) {
     let server = without_tenants();

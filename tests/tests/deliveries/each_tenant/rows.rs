@@ -251,6 +251,39 @@ fn plan_that_cannot_work_is_named_before_the_first_tenant() {
 }
 
 #[test]
+fn shared_table_waits_for_a_decision_after_its_grant_is_deleted() {
+    let service = Service::without_tenants();
+    service.change_shop(&format!(
+        "{SHOP}; CREATE TABLE layouts (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO layouts VALUES (1, 'plain');
+        CREATE TABLE shares (tenant_id INT NOT NULL REFERENCES tenants, item_type TEXT, item_id INT, role TEXT);
+        INSERT INTO shares VALUES (1, 'Order', 1, 'reader')"
+    ));
+    service.add("acme", "1");
+    service
+        .typed("plan add nightly sqlite:shop.db --each-tenant tenants.id --shared layouts --tenants tenants")
+        .succeeded();
+    service.run(&[]).ended(0, &["delivered"]);
+
+    for change in [
+        "INSERT INTO layouts VALUES (2, 'of bolt'); INSERT INTO shares VALUES (2, 'Layout', 2, 'owner')",
+        "DELETE FROM shares WHERE item_type = 'Layout'",
+    ] {
+        service.change_shop(change);
+        service
+            .run(&[])
+            .ended(1, &["delivered"])
+            .assert_says("the type Layout");
+    }
+    service
+        .typed("plan check nightly")
+        .exited(1, "the type Layout");
+
+    service.typed("plan accept nightly --yes").succeeded();
+    service.run(&[]).ended(0, &["delivered"]);
+    assert!(!service.content("tenants/acme").contains("of bolt"));
+}
+
+#[test]
 fn reuse_is_seen_without_an_earlier_time_in_the_same_column() {
     let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
     service.change_shop("ALTER TABLE tenants ADD created_at; UPDATE tenants SET created_at = '2020-01-01' WHERE id = 1");
