@@ -47,6 +47,8 @@ pub struct Erasures {
     is_ignored: bool,
     /// False if the command has no `--ignore-erasures`.
     is_optional: bool,
+    /// See [`Restored::is_unpacked`].
+    is_unpacked: bool,
     keys: KeyOptions,
 }
 
@@ -80,6 +82,7 @@ impl ErasureOptions {
             list,
             is_ignored: self.ignore_erasures,
             is_optional: true,
+            is_unpacked: false,
             keys: keys.clone(),
         })
     }
@@ -110,6 +113,12 @@ impl Erasures {
     /// Leaves out the note that offers `--ignore-erasures`.
     pub(crate) fn mandatory(mut self) -> Self {
         self.is_optional = false;
+        self
+    }
+
+    /// Says that the caller lists or unpacks files, and neither copies nor compares their archive.
+    pub(crate) fn unpacking(mut self) -> Self {
+        self.is_unpacked = true;
         self
     }
 
@@ -244,6 +253,7 @@ impl Erasures {
             databases: &databases,
             trees: &trees,
             naming: &naming,
+            is_unpacked: self.is_unpacked,
         };
         let home = session.open_home_if_any()?;
         if let Some(home) = home.as_ref().filter(|_| !databases.is_empty()) {

@@ -19,7 +19,7 @@ pub(crate) fn follow(
 ) -> Result<IndexedEntry, Error> {
     while found.entry.kind == PathKind::HardLink {
         let link = ArchivedFile::open(archive, &found)?.link;
-        let file = index.find(&[b"./", &link[..]].concat())?;
+        let file = index.find_any(&[b"./", &link[..]].concat())?;
         found = file
             .filter(|file| file.offset < found.offset && file.entry.kind != PathKind::Directory)
             .ok_or_else(|| archive.malformed())?;

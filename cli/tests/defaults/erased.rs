@@ -346,20 +346,39 @@ fn files_that_only_the_erasure_names_leave_the_deliveries_of_her_tenant() {
 }
 
 #[test]
-fn hard_link_to_an_erased_file_still_restores() {
+fn hard_links_get_the_content_of_an_erased_file() {
     let app = mapped("", "");
     app.0.write("up/7/terms.pdf", "terms");
     app.0.write("up/7/scan.pdf", "hers");
     app.0.write("up/8/scan.pdf", "his");
-    fs::hard_link(app.0.path("up/7/terms.pdf"), app.0.path("up/8/terms.pdf")).expect("links");
+    for link in ["up/8/terms.pdf", "up/8/twin.pdf"] {
+        fs::hard_link(app.0.path("up/7/terms.pdf"), app.0.path(link)).expect("links");
+    }
     app.ok("export sqlite:app.db up");
     app.ok("subject erase users.id=7 --files up/{users.id}/** --yes");
+    let read = |path: &str| fs::read_to_string(app.0.path(path)).expect("reads");
 
-    app.run("import latest --into back").exited(4, "hard links");
+    app.ok("import latest --into back");
     assert_eq!(
         app.files("back/up"),
-        ["7/terms.pdf", "8/scan.pdf", "8/terms.pdf"]
+        ["8/scan.pdf", "8/terms.pdf", "8/twin.pdf"]
     );
+    assert_eq!(
+        read("back/up/8/terms.pdf") + &read("back/up/8/twin.pdf"),
+        "termsterms"
+    );
+    assert!(!app.0.path("back/up/7").exists());
+    assert!(!app.ok("ls latest").contains("up/7"));
+
+    app.ok("import latest --path up/8/twin.pdf --into part");
+    assert_eq!(app.files("part"), ["8/twin.pdf"]);
+    assert_eq!(read("part/8/twin.pdf"), "terms");
+    assert_eq!(app.ok("dump latest up/8/twin.pdf"), "terms");
+    app.run("dump latest up/7/terms.pdf")
+        .exited(1, "up/7/terms.pdf");
+
+    app.ok("import latest --path up/7 --path up/8/scan.pdf --into hers");
+    assert_eq!(app.files("hers"), ["8/scan.pdf"]);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::{
     sync::OnceLock,
 };
 
-use crate::target::Content;
+use crate::{contents::IndexedEntry, target::Content};
 
 /// Maximum length of a row in bytes. PostgreSQL and SQLite have lower limits.
 const ROW_LEN_MAX: u64 = 1 << 30;
@@ -29,7 +29,18 @@ pub struct ErasedEntries {
     pub ranges: Vec<Range<u64>>,
     /// Number of entries that are no directories.
     pub count: u64,
+    pub linked: Vec<LinkedFile>,
 }
+
+/// Erased file that has the content of hard links which stay.
+#[derive(Debug)]
+pub struct LinkedFile {
+    pub file: IndexedEntry,
+    pub links: Vec<IndexedEntry>,
+}
+
+/// Paths of an erased file, and of the hard link that gets its content, as the path index has them.
+pub type Heir<'a> = (&'a [u8], &'a [u8]);
 
 /// Changes to a snapshot. There are none until [`erase`](crate::open::OpenSnapshot::erase) is called.
 #[derive(Debug, Default)]
@@ -85,6 +96,7 @@ pub struct WithoutErased<'a, R> {
     pub(crate) at: usize,
     /// Ranges of `inner` that are left out, the next one last.
     pub(crate) holes: Vec<Range<u64>>,
+    pub(crate) heirs: Vec<Heir<'a>>,
     /// Number of bytes of `inner` that were consumed, if there are no `changes`.
     pub(crate) position: u64,
 }
@@ -154,6 +166,10 @@ impl<R: BufRead> BufRead for WithoutErased<'_, R> {
 impl<C: Content> Content for WithoutErased<'_, &mut C> {
     fn gaps(&self) -> &[Range<u64>] {
         self.inner.gaps()
+    }
+
+    fn heirs(&self) -> &[Heir<'_>] {
+        &self.heirs
     }
 
     fn ignore(&mut self, len: u64) {

@@ -138,6 +138,11 @@ pub trait Content: BufRead {
 
     /// Announces that the caller will discard the next `len` bytes. They may then have any values.
     fn ignore(&mut self, _len: u64) {}
+
+    /// Returns the erased files that a tree still has, because the caller must give their content to hard links.
+    fn heirs(&self) -> &[crate::erased::Heir<'_>] {
+        &[]
+    }
 }
 
 /// Result of restoring one stream.

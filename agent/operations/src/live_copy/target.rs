@@ -119,7 +119,8 @@ impl<'a> Deliveries<'a> {
         let applied = FurtherKeys::of(self.subscription).with(|keys| {
             let erasures = ErasureOptions::default()
                 .load(self.session, keys)?
-                .mandatory();
+                .mandatory()
+                .unpacking();
             erasures.apply(self.session, &**blocks, snapshot, &sources)
         });
         applied.map_err(|error| {

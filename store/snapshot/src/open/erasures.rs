@@ -1,6 +1,6 @@
 //! Applies the erased rows of a snapshot to its streams.
 
-use std::{borrow::Cow, io::BufRead, ops::Range};
+use std::{borrow::Cow, collections::HashSet, io::BufRead, ops::Range};
 
 use protocol::{
     content::ContentHash,
@@ -8,7 +8,7 @@ use protocol::{
 };
 
 use super::OpenSnapshot;
-use crate::erased::{Change, Changes, RowChanges, WithoutErased};
+use crate::erased::{Change, Changes, LinkedFile, RowChanges, WithoutErased};
 use crate::reading::Excerpt;
 
 impl OpenSnapshot {
@@ -51,6 +51,12 @@ impl OpenSnapshot {
         tree.map_or(&[], |tree| &tree.ranges)
     }
 
+    /// Returns those of the [`OpenSnapshot::erased_entries`] that hard links need.
+    pub(crate) fn linked_files(&self, stream: &Stream) -> &[LinkedFile] {
+        let tree = (self.erased.0.get()).and_then(|all| all.files.get(&stream.meta.source));
+        tree.map_or(&[], |tree| &tree.linked)
+    }
+
     /// Returns the description of a stream, with the size, the rows and the content hash that it has without the erased rows.
     #[must_use]
     pub fn restored_meta<'s>(&self, stream: &'s Stream) -> Cow<'s, StreamMeta> {
@@ -86,11 +92,26 @@ impl OpenSnapshot {
         content: R,
     ) -> WithoutErased<'_, R> {
         let (erased, whole) = (self.erased_entries(stream), 0..u64::MAX);
+        let ranges = ranges.unwrap_or(std::slice::from_ref(&whole));
+        let is_read = |offset: u64| {
+            let next = ranges.partition_point(|range| range.end <= offset);
+            ranges.get(next).is_some_and(|range| range.start <= offset)
+        };
+
+        let (mut heirs, mut needed) = (Vec::new(), HashSet::new());
+        for LinkedFile { file, links } in self.linked_files(stream) {
+            if let Some(link) = links.iter().find(|link| is_read(link.offset)) {
+                heirs.push((&file.entry.path[..], &link.entry.path[..]));
+                needed.insert(file.offset);
+            }
+        }
+
         let (mut holes, mut start) = (Vec::new(), 0u64);
         // An excerpt has whole entries.
-        for range in ranges.unwrap_or(std::slice::from_ref(&whole)) {
+        for range in ranges {
             let inside = &erased[erased.partition_point(|hole| hole.start < range.start)..];
             let inside = inside.iter().take_while(|hole| hole.end <= range.end);
+            let inside = inside.filter(|hole| !needed.contains(&hole.start));
             holes.extend(
                 inside.map(|hole| hole.start - range.start + start..hole.end - range.start + start),
             );
@@ -103,6 +124,7 @@ impl OpenSnapshot {
             line: Vec::new(),
             at: 0,
             holes,
+            heirs,
             position: 0,
         }
     }

@@ -90,7 +90,8 @@ impl SeekableIndex {
         Ok(self.find_any(path)?.filter(|found| !self.is_erased(found)))
     }
 
-    fn find_any(&self, path: &[u8]) -> Result<Option<IndexedEntry>, ContentsError> {
+    /// Also finds the entry of an erased person, whose content a hard link can need.
+    pub fn find_any(&self, path: &[u8]) -> Result<Option<IndexedEntry>, ContentsError> {
         if !self.is_sorted {
             return self.scan(0, |found| found == path);
         }

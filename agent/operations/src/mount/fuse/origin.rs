@@ -195,7 +195,9 @@ impl<'a> Origin<'a> {
         };
         let session = &brief_session(self.session);
         let erasures = self.options.erasures.load(session, &self.options.keys)?;
-        erasures.apply(session, blocks, &snapshot, &planned)?;
+        erasures
+            .unpacking()
+            .apply(session, blocks, &snapshot, &planned)?;
         Ok(snapshot)
     }
 

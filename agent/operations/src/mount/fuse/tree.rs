@@ -126,7 +126,8 @@ impl Tree {
             if let Ok(Some(link)) = self.index.entry_at(offset)
                 && let Ok(file) = hard_links::follow(&self.index, &self.archive, link)
             {
-                *counts.entry(file.offset).or_insert(1) += 1;
+                let own_name = !self.index.is_erased(&file);
+                *counts.entry(file.offset).or_insert(own_name.into()) += 1;
             }
         }
         counts

@@ -226,7 +226,7 @@ pub(super) fn is_valid_map(extents: &[Extent], stored: u64, real_size: u64) -> b
 }
 
 /// Normalises a path. Fails if it leads out of the tree.
-fn normalize_path(raw: &[u8]) -> Result<Vec<u8>, &'static str> {
+pub(super) fn normalize_path(raw: &[u8]) -> Result<Vec<u8>, &'static str> {
     if raw.first() == Some(&b'/') {
         return Err("a path is absolute");
     }

@@ -1,5 +1,7 @@
 //! Reads the entries of a tar, and resynchronises after damage.
 
+use std::collections::HashMap;
+
 use snapshot::target::{Content, TargetError};
 use tar::{EntryType, GnuExtSparseHeader, Header};
 
@@ -48,6 +50,8 @@ pub(super) struct Reader<'a> {
     /// Start of the damage, while the reader searches for the next valid header.
     damage_start: Option<u64>,
     has_damage: bool,
+    /// Paths of the hard links that get the content of erased files, by the paths of these files.
+    heirs: HashMap<Vec<u8>, Vec<u8>>,
     pub(super) skipped: Skipped,
 }
 
@@ -71,7 +75,11 @@ impl<'a> Reader<'a> {
         len: u64,
         skip_damaged: bool,
     ) -> Self {
+        let plain = |path: &[u8]| header::normalize_path(path).ok();
+        let heirs = content.heirs().iter();
+        let heirs = heirs.filter_map(|(file, link)| plain(file).zip(plain(link)));
         Self {
+            heirs: heirs.collect(),
             content,
             stream,
             at: 0,
@@ -96,6 +104,25 @@ impl<'a> Reader<'a> {
 
     /// Returns the next entry. Skips the rest of the previous one.
     pub(super) fn next(&mut self) -> Result<Option<Entry>, TargetError> {
+        while let Some(mut entry) = self.next_stored()? {
+            let file = match &mut entry.kind {
+                Kind::HardLink(first) => first,
+                _ => &mut entry.path,
+            };
+            let Some(heir) = self.heirs.get(file) else {
+                return Ok(Some(entry));
+            };
+
+            file.clone_from(heir);
+            // The heir has come already, in the place of the erased file.
+            if !matches!(&entry.kind, Kind::HardLink(first) if *first == entry.path) {
+                return Ok(Some(entry));
+            }
+        }
+        Ok(None)
+    }
+
+    fn next_stored(&mut self) -> Result<Option<Entry>, TargetError> {
         let left = std::mem::take(&mut self.left) + std::mem::take(&mut self.padding);
         self.skip(left)?;
         let mut extension = Extension::default();

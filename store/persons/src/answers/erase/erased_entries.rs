@@ -1,15 +1,12 @@
 //! Chooses the entries of a file tree that a restore leaves out.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    ops::Range,
-};
+use std::collections::{BTreeSet, HashMap};
 
 use protocol::paths::PathKind;
 use snapshot::{
     blocks::Blocks,
     contents::{ContentsError, IndexedEntry, Item, link_targets, list_files},
-    erased::ErasedEntries,
+    erased::{ErasedEntries, LinkedFile},
     open::OpenSnapshot,
     progress::Progress,
 };
@@ -35,8 +32,9 @@ pub(super) struct Tree<'a> {
 
 pub(super) struct LeftOut {
     entries: Vec<(String, IndexedEntry)>,
-    /// Number of erased files that stay, because they hold the content of a hard link that stays.
-    linked: usize,
+    linked: Vec<LinkedFile>,
+    /// Number of erased files that stay in a copy of the archive, because they hold the content of a hard link.
+    spared: usize,
 }
 
 /// Directory that stays unless an erasure empties it.
@@ -51,6 +49,7 @@ impl Tree<'_> {
         &self,
         suspects: &Suspects,
         databases: &mut [Naming<'_>],
+        is_unpacked: bool,
     ) -> Result<LeftOut, PrivacyError> {
         let Self {
             blocks,
@@ -74,7 +73,7 @@ impl Tree<'_> {
                 folder.len += 1;
             }
             if found.entry.kind == PathKind::HardLink {
-                links.push(found.range());
+                links.push(found.clone());
             }
             Ok(())
         })
@@ -88,35 +87,54 @@ impl Tree<'_> {
         }
         spare(&mut entries, &named);
 
-        let linked = self.linked(&entries, links)?;
-        spare(&mut entries, &linked);
+        let mut linked = self.linked(&entries, links)?;
+        let mut spared = BTreeSet::new();
+        if !is_unpacked {
+            spared.extend(linked.drain(..).map(|(name, _)| name));
+        }
+        spare(&mut entries, &spared);
         add_emptied(&mut entries, folders);
         Ok(LeftOut {
             entries,
-            linked: linked.len(),
+            linked: linked.into_iter().map(|(_, file)| file).collect(),
+            spared: spared.len(),
         })
     }
 
-    /// Returns the names of those `entries` that one of the other hard links leads to.
+    /// Returns those `entries` that one of the other hard links leads to, with their names.
     fn linked(
         &self,
         entries: &[(String, IndexedEntry)],
-        mut links: Vec<Range<u64>>,
-    ) -> Result<BTreeSet<String>, PrivacyError> {
+        mut links: Vec<IndexedEntry>,
+    ) -> Result<Vec<(String, LinkedFile)>, PrivacyError> {
         if entries.is_empty() {
-            return Ok(BTreeSet::new());
+            return Ok(Vec::new());
         }
 
         links.retain(|link| {
-            let erased = entries.binary_search_by_key(&link.start, |(_, found)| found.offset);
+            let erased = entries.binary_search_by_key(&link.offset, |(_, found)| found.offset);
             erased.is_err()
         });
-        let targets = link_targets(self.blocks, self.snapshot, &self.item, links, self.progress)
-            .map_err(|cause| self.unreadable(&cause))?;
-        let needed = entries
-            .iter()
-            .filter(|(_, found)| targets.contains(&found.entry.path));
-        Ok(needed.map(|(name, _)| name.clone()).collect())
+        let places = links.iter().map(IndexedEntry::range).collect();
+        let targets = link_targets(
+            self.blocks,
+            self.snapshot,
+            &self.item,
+            places,
+            self.progress,
+        )
+        .map_err(|cause| self.unreadable(&cause))?;
+        let mut by_target = HashMap::<Vec<u8>, Vec<IndexedEntry>>::new();
+        for (target, link) in targets.into_iter().zip(links) {
+            by_target.entry(target).or_default().push(link);
+        }
+
+        let needed = entries.iter().filter_map(|(name, file)| {
+            let links = by_target.remove(&file.entry.path)?;
+            let file = file.clone();
+            Some((name.clone(), LinkedFile { file, links }))
+        });
+        Ok(needed.collect())
     }
 
     fn unreadable(&self, cause: &ContentsError) -> PrivacyError {
@@ -141,10 +159,10 @@ impl LeftOut {
                 self.count()
             ));
         }
-        if self.linked > 0 {
+        if self.spared > 0 {
             warnings.push(format!(
-                "files of erased persons that stay, because those of others are hard links to them: {}; erase the persons again in the copy",
-                self.linked
+                "files of erased persons that stay, because those of others are hard links to them: {}; `souverain import` leaves them out",
+                self.spared
             ));
         }
         warnings
@@ -167,6 +185,7 @@ impl From<LeftOut> for ErasedEntries {
                 .iter()
                 .map(|(_, found)| found.range())
                 .collect(),
+            linked: left_out.linked,
         }
     }
 }

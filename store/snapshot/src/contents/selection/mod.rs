@@ -193,21 +193,21 @@ pub fn no_match(
     ContentsError::NoMatch { pattern, nearest }
 }
 
-/// Returns the paths that the hard links at some places lead to. The path index does not name them, so their headers are read.
+/// Returns the path that each hard link at some places leads to. The path index does not name them, so their headers are read.
 pub fn link_targets(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     tree: &Item<'_>,
     links: Vec<Range<u64>>,
     progress: &Progress,
-) -> Result<HashSet<Vec<u8>>, ContentsError> {
+) -> Result<Vec<Vec<u8>>, ContentsError> {
     let links = Found {
         ranges: links,
         kind: Some(PathKind::HardLink),
         ..Found::default()
     };
     let Some(links) = SelectedFiles::new(tree.stream, links) else {
-        return Ok(HashSet::new());
+        return Ok(Vec::new());
     };
     let links = links.excerpt();
     let identities = &snapshot.identities;
@@ -219,9 +219,9 @@ pub fn link_targets(
         progress,
         |parts| {
             let mut archive = tar::Archive::new(StreamContent::new(parts, links, false, progress));
-            let mut targets = HashSet::new();
+            let mut targets = Vec::new();
             for entry in archive.entries()? {
-                targets.extend(entry?.link_name_bytes().map(|name| name.into_owned()));
+                targets.push(entry?.link_name_bytes().unwrap_or_default().into_owned());
             }
             Ok::<_, io::Error>(targets)
         },
@@ -245,7 +245,15 @@ fn add_linked_files(
     }
 
     let targets = link_targets(blocks, snapshot, tree, found.links.clone(), progress)?;
+    let targets = HashSet::<Vec<u8>>::from_iter(targets);
     let selected = merged(std::mem::take(&mut found.ranges));
+    let erased = snapshot
+        .linked_files(tree.stream)
+        .iter()
+        .map(|one| &one.file);
+    let needed = erased.filter(|file| targets.contains(&file.entry.path));
+    found.ranges.extend(needed.map(IndexedEntry::range));
+
     let is_selected = |start: u64| {
         let next = selected.partition_point(|range| range.end <= start);
         selected.get(next).is_some_and(|range| range.start <= start)
