@@ -373,6 +373,7 @@ fn hard_links_get_the_content_of_an_erased_file() {
     app.ok("import latest --path up/8/twin.pdf --into part");
     assert_eq!(app.files("part"), ["8/twin.pdf"]);
     assert_eq!(read("part/8/twin.pdf"), "terms");
+    app.ok("import latest --path up/8/terms.pdf --into part --merge");
     assert_eq!(app.ok("dump latest up/8/twin.pdf"), "terms");
     app.run("dump latest up/7/terms.pdf")
         .exited(1, "up/7/terms.pdf");

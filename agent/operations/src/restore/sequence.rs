@@ -86,7 +86,7 @@ impl<'a> Sequence<'a> {
         inputs: &[PathBuf],
     ) -> Result<Checked, Error> {
         if settings.merge {
-            refuse_linked_files(&self.sources)?;
+            refuse_linked_files(self.snapshot, &self.sources)?;
         }
         let (trust, options) = (&settings.trust, settings.import_options());
         let conversions = Conversions::plan(session, blocks, self, settings, settings.dry_run)?;
@@ -223,9 +223,12 @@ fn for_each_plain_file(
 }
 
 /// Fails if the selected files include a hard link without its first file: a merge would replace that file too.
-fn refuse_linked_files(planned: &[PlannedSource<'_>]) -> Result<(), Error> {
+fn refuse_linked_files(
+    snapshot: &OpenSnapshot,
+    planned: &[PlannedSource<'_>],
+) -> Result<(), Error> {
     let mut files = planned.iter().flat_map(|part| &part.files);
-    let Some(linked) = files.find_map(|files| files.linked_file.as_ref()) else {
+    let Some(linked) = files.find_map(|files| files.linked_file(snapshot)) else {
         return Ok(());
     };
     let message = format!(

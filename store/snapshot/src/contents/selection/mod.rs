@@ -34,8 +34,8 @@ pub struct SelectedFiles {
     pub count: u64,
     /// Kind of the first one.
     pub kind: PathKind,
-    /// A file that is only included because a selected hard link leads to it.
-    pub linked_file: Option<String>,
+    /// Files that are only included because selected hard links lead to them.
+    linked: Vec<IndexedEntry>,
 }
 
 impl SelectedFiles {
@@ -50,8 +50,20 @@ impl SelectedFiles {
             ranges,
             count: found.count,
             kind,
-            linked_file: found.linked_file,
+            linked: found.linked,
         })
+    }
+
+    /// Returns the name of a file that a restore writes only because a selected hard link leads to it.
+    #[must_use]
+    pub fn linked_file(&self, snapshot: &OpenSnapshot) -> Option<String> {
+        let erased = snapshot.erased_entries(&self.stream);
+        let is_written = |file: &&IndexedEntry| {
+            let place = erased.binary_search_by_key(&file.offset, |range| range.start);
+            place.is_err()
+        };
+        let file = self.linked.iter().find(is_written)?;
+        Some(name_text(&file.entry.path).into_owned())
     }
 
     #[must_use]
@@ -73,7 +85,7 @@ struct Found {
     count: u64,
     kind: Option<PathKind>,
     /// See [`SelectedFiles::linked_file`].
-    linked_file: Option<String>,
+    linked: Vec<IndexedEntry>,
 }
 
 impl Found {
@@ -269,8 +281,7 @@ fn add_linked_files(
             }
             push_range(&mut found.ranges, entry.range());
             found.parents.add(&entry.entry);
-            let name = || name_text(path).into_owned();
-            found.linked_file.get_or_insert_with(name);
+            found.linked.push(entry);
         }
         Ok::<_, ContentsError>(())
     })?;
