@@ -11,7 +11,11 @@ use crate::{
     PrivacyError, Problem,
     input::Input,
     map::{ResolvedMap, Role},
-    model::{Guess, Model, TableKind, is_lookup, names::short_name, purposes},
+    model::{
+        Guess, Model, TableKind, is_lookup,
+        names::{short_name, words},
+        purposes,
+    },
     subset::{Request, Scope, Tenant, columns::ColumnId, objections::is_choice, transient},
 };
 
@@ -50,7 +54,12 @@ impl Tenants {
         let mixed = model.find_mixed(input, &mut all)?;
         let plain = request.map.plain_columns(schema);
         all.retain(|guess| !plain.contains(&guess.child));
-        all.extend(model.guesses.iter().cloned());
+        let guesses = model.guesses.iter();
+        all.extend(
+            guesses
+                .filter(|one| !is_foreign_relative(schema, one))
+                .cloned(),
+        );
 
         let mut map = base.clone();
         let denied = |label: &String| request.map.not_tenant.contains(label);
@@ -233,4 +242,15 @@ fn candidates(
                 .map(|table| table.label(table.primary[0])),
         )
         .collect()
+}
+
+/// Returns true if a guess takes `pages.parent_id` for a reference to `issues`, only because `issues.parent_id` is one.
+fn is_foreign_relative(schema: &Schema, guess: &Guess) -> bool {
+    let (table, column) = guess.child;
+    let name = &schema.tables[table].columns[column].name;
+    let relatives = ["parent", "root", "previous", "next"];
+    guess.parent != table
+        && purposes::has_any(name, &relatives)
+        && words(name).len() <= 2
+        && schema.tables[guess.parent].has_column(name)
 }
