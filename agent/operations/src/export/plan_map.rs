@@ -100,11 +100,12 @@ pub(crate) struct Proposal {
 fn keep_seen(home: &Path, plan: &str, found: Seen) -> Result<(), Error> {
     let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
     let mut kept = kept.and_then(|map| map.seen).unwrap_or_default();
+    kept.waiting.extend(found.waiting.clone());
     kept.complete(found);
     plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
 }
 
-/// Removes the tables that a map no longer lists from the file [`SEEN`].
+/// Removes the tables that a map no longer lists from the file [`SEEN`], and the waits on which it has decided.
 ///
 /// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
 pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(), Error> {
@@ -115,6 +116,7 @@ pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(
 
     kept.tables
         .retain(|name, _| listed.tables.contains_key(name));
+    kept.waiting.clear();
     plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
 }
 
@@ -134,9 +136,10 @@ impl TenantOptions {
 
         // Only a decision ends the wait of a shared table, not the deletion of the row that began it.
         let met = tenant::newly_met_types(database, &request, &session.progress)?;
-        if !met.types.is_empty() {
+        if !met.waiting.is_empty() {
             keep_seen(&home, &self.plan, met.clone())?;
-            request.map.seen.get_or_insert_default().complete(met);
+            let seen = request.map.seen.get_or_insert_default();
+            seen.waiting.extend(met.waiting);
         }
         Ok(request)
     }

@@ -1,6 +1,6 @@
 //! The tables, columns and code that the operator has seen. Anything else is new, and waits for a decision.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use tables::schema::{Schema, Table};
@@ -39,8 +39,18 @@ pub struct Seen {
     pub tables: BTreeMap<String, Vec<String>>,
     /// Digest of each piece of code, by its name.
     pub code: BTreeMap<String, String>,
-    /// Types that a round has met in a polymorphic link, and that the map lacked. They count as in use after their rows are gone.
-    pub types: BTreeMap<String, BTreeSet<String>>,
+    /// Shared tables that wait for a type which a round has met. The wait outlasts the rows with that type.
+    pub waiting: BTreeMap<String, NewType>,
+}
+
+/// Type in a polymorphic link that the map lacks, and that can give the rows of a shared table to single owners.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NewType {
+    pub link: String,
+    pub value: String,
+    /// False if the type names no table, and so can mean any.
+    pub is_named: bool,
 }
 
 impl Map {
@@ -63,9 +73,7 @@ impl Seen {
     pub fn complete(&mut self, mut other: Self) {
         other.tables.append(&mut self.tables);
         other.code.append(&mut self.code);
-        for (link, types) in &mut self.types {
-            other.types.entry(link.clone()).or_default().append(types);
-        }
+        other.waiting.append(&mut self.waiting);
         *self = other;
     }
 
@@ -98,9 +106,13 @@ impl Seen {
     pub fn to_toml(&self) -> String {
         let mut map = DocumentMut::new();
         self.write(&mut map);
-        for (link, types) in &self.types {
-            let types: Value = types.iter().collect();
-            section(section(&mut map, "seen"), "types").insert(link, types.into());
+        for (table, new) in &self.waiting {
+            let line = Value::from_iter([
+                ("link", Value::from(&new.link)),
+                ("value", Value::from(&new.value)),
+                ("is_named", Value::from(new.is_named)),
+            ]);
+            section(section(&mut map, "seen"), "waiting").insert(table, line.into());
         }
         map.to_string()
     }

@@ -86,6 +86,14 @@ impl Map {
                 decisions.push(format!("treat the table {table} as the map says"));
             }
 
+            let is_shared = is_for_all(line) || (line.is_none() && self.shared.contains(table));
+            if let Some(new) = before.waiting.get(table).filter(|_| is_shared) {
+                decisions.push(format!(
+                    "still give each tenant all rows of {table}, whatever the type {} of {} has named",
+                    new.value, new.link
+                ));
+            }
+
             let leaves =
                 !self.exclude.contains(table) && line.is_none_or(OwnerLine::gives_whole_rows);
             for (column, _) in columns.iter().map(|entry| seen::parts(entry)) {
@@ -97,6 +105,9 @@ impl Map {
                     earlier.withhold.contains(&label),
                 ) {
                     (true, false) => decisions.push(format!("withhold the column {label}")),
+                    (false, _) if is_new && is_shared => decisions.push(format!(
+                        "deliver the column {label}, and still give each tenant all rows of {table}"
+                    )),
                     (false, _) if is_new && leaves => {
                         decisions.push(format!("deliver the column {label}"));
                     }

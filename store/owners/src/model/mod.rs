@@ -16,7 +16,7 @@ pub mod secret_texts;
 pub mod secrets;
 pub mod values;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use tables::{
@@ -99,8 +99,6 @@ pub struct Model<'a> {
     declared_secrets: BTreeMap<ColumnId, bool>,
     /// Column with the type, for the key of each polymorphic pair.
     pub pairs: BTreeMap<ColumnId, usize>,
-    /// See [`Seen::types`](crate::map::Seen::types).
-    earlier_types: BTreeMap<String, BTreeSet<String>>,
     tenant: Option<Reasoned<String>>,
     pub guesses: Vec<Guess>,
     pub open: Vec<Open>,
@@ -131,9 +129,6 @@ impl<'a> Model<'a> {
             kinds: kinds::of_tables(&index, map),
             declared_secrets: BTreeMap::new(),
             pairs: BTreeMap::new(),
-            earlier_types: (map.seen.as_ref())
-                .map(|seen| seen.types.clone())
-                .unwrap_or_default(),
             tenant: None,
             guesses: Vec::new(),
             open: Vec::new(),

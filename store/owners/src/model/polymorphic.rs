@@ -194,8 +194,7 @@ impl<'a> Model<'a> {
         pair: &Pair<'_>,
         tables_of_types: &mut HashMap<usize, TypeNames>,
     ) -> Result<TypeNames, PrivacyError> {
-        let earlier = self.earlier_types.get(&pair.table.label(pair.key));
-        let mut values = earlier.cloned().unwrap_or_default();
+        let mut values = BTreeSet::new();
         for table in self.index.schema.named(pair.table.name()) {
             let same = |column: usize| table.column(&pair.table.columns[column].name);
             let (key, column) = (same(pair.key)?, same(pair.type_column)?);

@@ -1,6 +1,6 @@
 //! Finds the references that give the rows of a shared table to tenants, such as `tenant_templates.template_id`.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
 use tables::schema::Table;
 
@@ -12,8 +12,11 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    map::{Missing, Owner, OwnerLine, seen},
-    model::{TypeInUse, names::short_name, purposes, values},
+    map::{
+        Missing, Owner, OwnerLine,
+        seen::{self, NewType},
+    },
+    model::{TypeInUse, names::short_name, purposes},
 };
 
 /// Words in the name of a reference to a row that only its referrer has.
@@ -70,47 +73,29 @@ impl Review<'_> {
         Ok(types)
     }
 
-    /// Returns the doubt about a shared table that one of the new `types` names, or may name.
-    pub(super) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<TableDoubt> {
-        let first = self.model.first(shared).index;
-        let named = types.iter().find(|one| one.parent == Some(first));
-        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()))?;
-
-        let (at, column) = found.key;
-        (!purposes::is_public_list(shared)).then(|| TableDoubt::Typed {
-            link: self.schema.tables[at].label(column),
-            value: found.value.clone(),
-            is_named: named.is_some(),
-        })
-    }
-
-    /// Returns the doubt about a shared table if one of the waiting `columns` sorts its rows into groups.
-    ///
-    /// Whatever its name, such a column can say who may have a row. The same value in all rows, or another in each, does not.
-    pub(super) fn new_groups(
-        &self,
-        input: &mut Input<'_>,
-        shared: &Table,
-        columns: &[usize],
-    ) -> Result<Option<TableDoubt>, PrivacyError> {
-        if columns.is_empty() || purposes::is_public_list(shared) {
-            return Ok(None);
+    /// Returns the type that names a shared table, or may name it: one of the new `types`, or one that an earlier round has met.
+    pub(crate) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<NewType> {
+        if purposes::is_public_list(shared) {
+            return None;
         }
 
-        let mut kinds = vec![HashSet::new(); columns.len()];
-        let row_count = input.rows(shared, columns, |row| {
-            for (kinds, &column) in kinds.iter_mut().zip(columns) {
-                let domain = &shared.columns[column].domain;
-                let value = row.value(column)?;
-                kinds.insert(value.map(|value| values::hash(domain, &value.text)));
-            }
-            Ok(())
-        })?;
+        let first = self.model.first(shared).index;
+        let named = types.iter().find(|one| one.parent == Some(first));
+        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()));
+        let present = found.map(|one| NewType {
+            link: self.schema.tables[one.key.0].label(one.key.1),
+            value: one.value.clone(),
+            is_named: named.is_some(),
+        });
 
-        // In two rows, two values can be two groups.
-        let sorts = |kinds: &HashSet<_>| (2..row_count.max(3)).contains(&(kinds.len() as u64));
-        let found = kinds.iter().position(sorts);
-        Ok(found.map(|at| TableDoubt::Grouped(shared.label(columns[at]))))
+        let is_open = |new: &&NewType| {
+            let line = self.declared.links.get(&new.link);
+            line.is_none_or(|line| !line.types.contains_key(&new.value))
+        };
+        let seen = self.declared.seen.as_ref();
+        let earlier = seen.and_then(|seen| seen.waiting.get(&self.name(shared)));
+        let all = present.into_iter().chain(earlier.filter(is_open).cloned());
+        all.max_by_key(|new| new.is_named)
     }
 
     /// Returns true if a shared table waits because of this column.
@@ -124,7 +109,7 @@ impl Review<'_> {
     }
 
     /// Returns the columns that the operator has not seen, and that can be links.
-    fn unseen(&self) -> &BTreeSet<ColumnId> {
+    pub(super) fn unseen(&self) -> &BTreeSet<ColumnId> {
         self.unseen.get_or_init(|| {
             let mut unseen = BTreeSet::new();
             for table in self.schema.user_tables() {

@@ -3,7 +3,7 @@
 use tables::schema::Table;
 
 use super::owners::decisions::DRAFT_HINT;
-use crate::Problem;
+use crate::{Problem, map::seen::NewType};
 
 /// Reason why a column waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,17 +24,12 @@ pub(crate) enum TableDoubt {
     New,
     /// Each tenant gets all rows, but this column can now name their owner.
     Divided(String),
-    /// Each tenant gets all rows, but this column of another table can now give them to single owners.
+    /// Each tenant gets all rows, but this column, of another table or by its values, can now give them to single owners.
     Assigned(String),
     /// Each tenant gets all rows, but a new type in a polymorphic link can give them to single owners.
-    Typed {
-        link: String,
-        value: String,
-        /// False if the type names no table, and so can mean any.
-        is_named: bool,
-    },
-    /// Each tenant gets all rows, but this waiting column, of the table or of a parent, sorts them into groups.
-    Grouped(String),
+    Typed(NewType),
+    /// Each tenant gets all rows, but this new column, of the table or of a parent, has values that can say for whom a row is.
+    Filled(String),
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -43,10 +38,10 @@ impl TableDoubt {
     /// Returns the doubt about a shared table whose `column` refers to the table with this one.
     pub(super) fn of_child(&self, column: &str) -> Option<Self> {
         match self {
-            Self::Divided(_) | Self::Assigned(_) | Self::Typed { is_named: true, .. } => {
+            Self::Divided(_) | Self::Assigned(_) | Self::Typed(NewType { is_named: true, .. }) => {
                 Some(Self::Divided(column.to_owned()))
             }
-            Self::Grouped(_) => Some(self.clone()),
+            Self::Filled(_) => Some(self.clone()),
             _ => None,
         }
     }
@@ -63,12 +58,12 @@ impl TableDoubt {
             Self::Assigned(label) => {
                 return divided(name, label, &format!("give {label} its line under [links]"));
             }
-            Self::Typed { link, value, .. } => {
+            Self::Typed(NewType { link, value, .. }) => {
                 let remedy = format!("add the type to the line of {link} under [links]");
                 return divided(name, &format!("the type {value} of {link}"), &remedy);
             }
-            Self::Grouped(label) => format!(
-                "the table {name} is for everybody, but the new column {label} sorts its rows into groups"
+            Self::Filled(label) => format!(
+                "the table {name} is for everybody, but the values of the new column {label} may say for whom a row is"
             ),
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
         };

@@ -15,6 +15,7 @@ mod legend;
 pub mod mentioned;
 mod moves;
 pub mod namesakes;
+mod new_values;
 pub(crate) mod objections;
 pub mod owners;
 mod ownership;

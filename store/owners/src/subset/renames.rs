@@ -161,6 +161,11 @@ impl Renames {
             seen.tables
                 .insert(self.of(&table).unwrap_or(table), entries);
         }
+
+        for (table, mut new) in std::mem::take(&mut seen.waiting) {
+            new.link = self.of(&new.link).unwrap_or(new.link);
+            seen.waiting.insert(self.of(&table).unwrap_or(table), new);
+        }
     }
 
     /// Writes the new names into the text of a map.

@@ -112,17 +112,13 @@ impl<'a> Review<'a> {
                 continue;
             }
 
-            let mut new = Vec::new();
             for column in 0..table.columns.len() {
-                let Some(doubt) = self.column_doubt(table, column) else {
-                    continue;
-                };
-                new.extend((doubt == ColumnDoubt::New).then_some(column));
-                waiting.columns.insert((table.index, column), doubt);
+                let doubt = self.column_doubt(table, column);
+                waiting
+                    .columns
+                    .extend(doubt.map(|doubt| ((table.index, column), doubt)));
             }
-            if self.is_shared(table.index)
-                && let Some(doubt) = self.new_groups(input, table, &new)?
-            {
+            if let Some(doubt) = self.new_values(input, table)? {
                 waiting.hold(table.index, doubt);
             }
         }
@@ -290,7 +286,7 @@ impl<'a> Review<'a> {
                 let divided = self.new_way(table, known).map(TableDoubt::Divided);
                 divided
                     .or_else(|| self.new_assignment(table))
-                    .or_else(|| self.new_type(table, new_types))
+                    .or_else(|| self.new_type(table, new_types).map(TableDoubt::Typed))
             }
             None if self.declared.seen.is_some() && !self.is_named(table) => {
                 let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
@@ -346,10 +342,10 @@ impl<'a> Review<'a> {
                 inherited.extend(doubts.map(|doubt| (table.index, doubt)));
             }
         }
-        // An owner goes first, because accepting a mere group changes no line.
+        // An owner goes first, because accepting a filled column changes no line.
         inherited
             .into_iter()
-            .min_by_key(|(_, doubt)| matches!(doubt, TableDoubt::Grouped(_)))
+            .min_by_key(|(_, doubt)| matches!(doubt, TableDoubt::Filled(_)))
     }
 
     /// Returns the tables that a column refers to, by a declaration or by its name.
@@ -422,7 +418,7 @@ impl<'a> Review<'a> {
         table.primary.contains(&column) || self.references(table, column).next().is_some()
     }
 
-    pub(super) fn is_shared(&self, table: usize) -> bool {
+    pub(crate) fn is_shared(&self, table: usize) -> bool {
         match self.map.roles[table] {
             Role::Ordinary => self.lines[table].is_some_and(|one| one.1.owner == Owner::Everybody),
             role => role == Role::Shared,

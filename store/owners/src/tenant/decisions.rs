@@ -19,7 +19,7 @@ use crate::{
     map::{
         Map, Owner, OwnerLine, Seen,
         document::{append, section},
-        seen,
+        seen::{self, NewType},
     },
     model::{Model, TableKind, purposes},
     subset::{
@@ -146,7 +146,7 @@ pub fn newly_seen(
     Ok(found)
 }
 
-/// Returns a list with the types that can give shared rows to single tenants, and that neither the map nor its list has.
+/// Returns a list with the shared tables that wait for a type, as far as the list of the map lacks them.
 pub fn newly_met_types(
     database: &mut dyn Database,
     request: &Request,
@@ -159,16 +159,20 @@ pub fn newly_met_types(
     let map = declared.resolve(&schema)?;
     let scope = Scope::locate(&mut input, &schema, &model, &mut map.clone(), request)?;
 
+    let review = Review::new(&schema, &model, declared, &map, &scope);
+    let types = review.new_types(&mut input)?;
+
     let mut found = Seen::default();
-    for one in Review::new(&schema, &model, declared, &map, &scope).new_types(&mut input)? {
-        let link = schema.tables[one.key.0].label(one.key.1);
+    for table in model.tables().filter(|table| review.is_shared(table.index)) {
+        let name = review.name(table);
         let earlier = declared
             .seen
             .as_ref()
-            .and_then(|seen| seen.types.get(&link));
-        if earlier.is_none_or(|types| !types.contains(&one.value)) {
-            found.types.entry(link).or_default().insert(one.value);
-        }
+            .and_then(|seen| seen.waiting.get(&name));
+        let new = review
+            .new_type(table, &types)
+            .filter(|new| Some(new) != earlier);
+        found.waiting.extend(new.map(|new| (name, new)));
     }
     Ok(found)
 }
@@ -282,10 +286,10 @@ impl Change {
         let doubt = waiting.tables.get(&table.index)?;
         let own = line.filter(|line| is_listed && line.owner != Owner::Everybody);
         let change = match doubt {
-            TableDoubt::Typed {
+            TableDoubt::Typed(NewType {
                 is_named: false, ..
-            }
-            | TableDoubt::Grouped(_)
+            })
+            | TableDoubt::Filled(_)
             | TableDoubt::Needs(_) => return None,
             TableDoubt::New if !review.is_delicate(table) => return None,
             TableDoubt::Divided(column) => {
@@ -293,7 +297,7 @@ impl Change {
                 line.map_or(Self::Draft, |line| Self::Line(Box::new(line)))
             }
             // A draft would give the table to everybody again, if its name is that of a list.
-            TableDoubt::Assigned(_) | TableDoubt::Typed { .. } => Self::withhold(),
+            TableDoubt::Assigned(_) | TableDoubt::Typed(_) => Self::withhold(),
             _ if line.is_some() && !is_listed => Self::Draft,
             TableDoubt::NoLine | TableDoubt::New => Self::withhold(),
         };

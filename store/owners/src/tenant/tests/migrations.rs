@@ -278,66 +278,110 @@ fn shared_table_waits_for_a_new_type_in_a_link_that_can_give_its_rows_to_tenants
 }
 
 #[test]
-fn wait_for_a_new_type_outlasts_its_row() {
+fn wait_for_a_new_type_outlasts_its_row_and_its_table() {
     let sql = format!(
         "{SHOP} CREATE TABLE shares (tenant_id INT, item_type TEXT, item_id INT, role TEXT)"
     );
-    let map = format!("{MAP}shares = {{ column = 'tenant_id' }}\n");
+    let map = format!(
+        "{MAP}shares = {{ column = 'tenant_id' }}
+"
+    );
     let shared = Sample::new(sql, map).migrated(
         "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shares VALUES (2, 'Colour', 2, 'owner')",
     );
     let met = newly_met_types(&mut *shared.open(), &shared.of_plan(), &Progress::default());
-
-    let types = met.unwrap().to_toml();
-    let types = &types[types.find("[seen.types]").unwrap()..];
-    let sql = format!("{}; DELETE FROM shares", shared.sql);
-    let mut sample = Sample::new(sql, format!("{}\n{types}", shared.map));
-    assert_eq!(sample.delivery().1, "colours");
-
-    sample.accept();
-    let (rows, waiting) = sample.delivery();
-    assert!(
-        waiting.is_empty() && !rows.contains("THEIRS"),
-        "{}",
-        sample.map
+    let met = met.unwrap().to_toml();
+    let map = format!(
+        "{}
+{}",
+        shared.map,
+        &met[met.find("[seen.waiting]").unwrap()..]
     );
-}
 
-#[test]
-fn shared_table_waits_with_its_children_for_a_new_column_that_sorts_its_rows() {
-    let sql = format!(
-        "{SHOP} INSERT INTO colours VALUES (2, 'blue'), (3, 'green');
-        CREATE TABLE shades (colour_id INT REFERENCES colours, name TEXT); INSERT INTO shades VALUES (3, 'olive')"
-    );
-    let shop = Sample::new(sql, format!("{MAP}shades = 'everybody'\n"));
-    let filled = |value: &str| {
-        shop.migrated(&format!(
-            "ALTER TABLE colours ADD stufe; UPDATE colours SET stufe = {value}"
-        ))
-    };
-
-    for value in ["id = 3", "CASE id WHEN 3 THEN 'birch' END"] {
-        let mut sample = filled(value);
-        let (rows, waiting) = sample.delivery();
-        assert!(
-            waiting.contains("colours") && waiting.contains("shades"),
-            "{waiting}"
-        );
-        assert!(rows.contains("anvil") && !rows.contains("green") && !rows.contains("olive"));
+    for change in [
+        "DELETE FROM shares",
+        "DELETE FROM shares; ALTER TABLE shares RENAME TO grants",
+        "DROP TABLE shares",
+    ] {
+        let mut sample = Sample::new(format!("{}; {change}", shared.sql), map.clone());
+        assert_eq!(sample.delivery().1, "colours", "{change}");
 
         sample.accept();
         let (rows, waiting) = sample.delivery();
         assert!(
-            waiting.is_empty() && rows.contains("olive"),
+            waiting.is_empty() && !rows.contains("THEIRS"),
             "{}",
             sample.map
         );
     }
-    for value in ["NULL", "0", "upper(name)"] {
-        let (rows, waiting) = filled(value).delivery();
-        assert_eq!(waiting, "colours.stufe");
-        assert!(rows.contains("green") && rows.contains("olive"), "{rows}");
+}
+
+#[test]
+fn shared_table_waits_with_its_children_for_a_new_column_that_has_values() {
+    let sql = format!(
+        "{SHOP} INSERT INTO colours VALUES (2, 'blue'), (3, 'green');
+        CREATE TABLE shades (colour_id INT REFERENCES colours, name TEXT); INSERT INTO shades VALUES (3, 'olive')"
+    );
+    for setting in [
+        "",
+        "new = 'deliver'
+",
+    ] {
+        let shop = Sample::new(
+            sql.clone(),
+            format!(
+                "{setting}{MAP}shades = 'everybody'
+"
+            ),
+        );
+        for (change, names_tenant) in [
+            ("DEFAULT 0; UPDATE colours SET stufe = id = 3", false),
+            ("; UPDATE colours SET stufe = upper(name)", false),
+            ("; UPDATE colours SET stufe = 'birch' WHERE id = 3", true),
+            ("; UPDATE colours SET stufe = 2 WHERE id = 3", true),
+            ("; UPDATE colours SET stufe = 'birch'", true),
+        ] {
+            let mut sample = shop.migrated(&format!("ALTER TABLE colours ADD stufe {change}"));
+            let (rows, waiting) = sample.delivery();
+            assert!(
+                waiting.contains("colours") && waiting.contains("shades"),
+                "{change}: {waiting}"
+            );
+            assert!(rows.contains("anvil") && !rows.contains("green") && !rows.contains("olive"));
+
+            sample.accept();
+            let (rows, waiting) = sample.delivery();
+            assert_eq!(
+                (&*waiting, rows.contains("olive")),
+                ("", !names_tenant),
+                "{change}: {}",
+                sample.map
+            );
+        }
+
+        for default in ["", "DEFAULT 1", "; UPDATE colours SET stufe = 'matt'"] {
+            let sample = shop.migrated(&format!("ALTER TABLE colours ADD stufe {default}"));
+            let (rows, _) = sample.delivery();
+            assert!(rows.contains("green") && rows.contains("olive"), "{rows}");
+        }
     }
+}
+
+#[test]
+fn link_of_a_table_to_itself_is_no_example_for_other_tables() {
+    let sql = format!(
+        "{SHOP} ALTER TABLE orders ADD parent_id INT;
+        CREATE TABLE pages (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, parent_id INT)"
+    );
+    let map = format!(
+        "{MAP}pages = {{ column = 'tenant_id' }}
+[links]
+'orders.parent_id' = 'orders.id'
+"
+    );
+    let mut sample = Sample::new(sql, map);
+    sample.accept();
+    assert_eq!(sample.map.matches("orders.id").count(), 1, "{}", sample.map);
 }
 
 #[test]
