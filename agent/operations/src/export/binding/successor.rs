@@ -70,7 +70,12 @@ impl Succession<'_> {
             return Ok(());
         }
 
-        let (rows, overlap) = source.sample_rows(&known.rows)?;
+        let earlier = if is_renamed {
+            known.rows
+        } else {
+            RowSample::default()
+        };
+        let (rows, overlap) = source.sample_rows(&earlier)?;
         let has_several_new_names = mark.has_several_new_names(&known.mark);
         // A young tenant often changes its name, and doubles its rows on the same day.
         let is_same = overlap.has_only_grown() && !has_several_new_names;

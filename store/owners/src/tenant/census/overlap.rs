@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tables::database::Scan;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{RowMark, mark::MarkColumns};
-use crate::{PrivacyError, tenant::TenantSource};
+use crate::{PrivacyError, input::Row, tenant::TenantSource};
 
 /// Maximum number of rows that stand for a table.
 const SAMPLE_LEN: usize = 32;
@@ -31,7 +32,7 @@ pub struct RowSample(BTreeMap<u64, TableSample>);
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct TableSample {
     rows: usize,
-    /// The lowest hashes of the rows.
+    /// Hashes of some rows.
     hashes: BTreeSet<u32>,
 }
 
@@ -109,15 +110,40 @@ impl TenantSource<'_> {
             let then = earlier.0.get(&key);
             let now = sample.0.entry(key).or_default();
             let found = found.entry(key).or_default();
-            self.input.rows(table, &columns, |row| {
-                if subset.owns_alone(table, row.number) {
-                    let fields = columns.iter().map(|&at| row.field(at));
-                    let hash = fields.fold(0, |hash, field| xxh3_64_with_seed(field, hash)) as u32;
-                    now.add(hash);
-                    found.extend(then.and_then(|then| then.hashes.get(&hash)));
+            // Positions choose the sample, so that only a comparison needs the values of all rows.
+            let mut chosen = BTreeMap::<u64, u32>::new();
+            let mut fields = Vec::new();
+            let scan = Scan {
+                columns: Some(&columns),
+                ..Scan::all(table.index)
+            };
+            self.input.lines(scan, |number, line| {
+                if !subset.owns_alone(table, number) {
+                    return Ok(());
+                }
+                now.rows += 1;
+                let rank = xxh3_64(&number.to_le_bytes());
+                let is_chosen = chosen.len() < SAMPLE_LEN
+                    || chosen
+                        .last_key_value()
+                        .is_some_and(|(last, _)| rank < *last);
+                if !is_chosen && then.is_none() {
+                    return Ok(());
+                }
+
+                let row = Row::split(table, number, line, &mut fields)?;
+                let values = columns.iter().map(|&at| row.field(at));
+                let hash = values.fold(0, |hash, field| xxh3_64_with_seed(field, hash)) as u32;
+                found.extend(then.and_then(|then| then.hashes.get(&hash)));
+                if is_chosen {
+                    chosen.insert(rank, hash);
+                }
+                if chosen.len() > SAMPLE_LEN {
+                    chosen.pop_last();
                 }
                 Ok(())
             })?;
+            now.hashes.extend(chosen.into_values());
         }
 
         let counts = sample.0.iter().filter_map(|(key, now)| {
@@ -131,17 +157,6 @@ impl TenantSource<'_> {
         });
         let overlap = Overlap(counts.collect());
         Ok((sample, overlap))
-    }
-}
-
-impl TableSample {
-    fn add(&mut self, hash: u32) {
-        self.rows += 1;
-        if self.hashes.len() < SAMPLE_LEN {
-            self.hashes.insert(hash);
-        } else if self.hashes.last() > Some(&hash) && self.hashes.insert(hash) {
-            self.hashes.pop_last();
-        }
     }
 }
 
