@@ -10,7 +10,7 @@ use std::{
     sync::OnceLock,
 };
 
-use crate::{contents::IndexedEntry, target::Content};
+use crate::target::{Content, Heir};
 
 /// Maximum length of a row in bytes. PostgreSQL and SQLite have lower limits.
 const ROW_LEN_MAX: u64 = 1 << 30;
@@ -35,12 +35,12 @@ pub struct ErasedEntries {
 /// Erased file that has the content of hard links which stay.
 #[derive(Debug)]
 pub struct LinkedFile {
-    pub file: IndexedEntry,
-    pub links: Vec<IndexedEntry>,
+    /// Place of the file in the archive.
+    pub range: Range<u64>,
+    pub path: Vec<u8>,
+    /// Offset and path of each link.
+    pub links: Vec<(u64, Vec<u8>)>,
 }
-
-/// Paths of an erased file, and of the hard link that gets its content, as the path index has them.
-pub type Heir<'a> = (&'a [u8], &'a [u8]);
 
 /// Changes to a snapshot. There are none until [`erase`](crate::open::OpenSnapshot::erase) is called.
 #[derive(Debug, Default)]

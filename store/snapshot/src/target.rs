@@ -140,10 +140,13 @@ pub trait Content: BufRead {
     fn ignore(&mut self, _len: u64) {}
 
     /// Returns the erased files that a tree still has, because the caller must give their content to hard links.
-    fn heirs(&self) -> &[crate::erased::Heir<'_>] {
+    fn heirs(&self) -> &[Heir<'_>] {
         &[]
     }
 }
+
+/// Paths of an erased file, and of the hard link that gets its content, as the path index has them.
+pub type Heir<'a> = (&'a [u8], &'a [u8]);
 
 /// Result of restoring one stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -99,10 +99,10 @@ impl OpenSnapshot {
         };
 
         let (mut heirs, mut needed) = (Vec::new(), HashSet::new());
-        for LinkedFile { file, links } in self.linked_files(stream) {
-            if let Some(link) = links.iter().find(|link| is_read(link.offset)) {
-                heirs.push((&file.entry.path[..], &link.entry.path[..]));
-                needed.insert(file.offset);
+        for file in self.linked_files(stream) {
+            if let Some((_, link)) = file.links.iter().find(|(offset, _)| is_read(*offset)) {
+                heirs.push((&file.path[..], &link[..]));
+                needed.insert(file.range.start);
             }
         }
 

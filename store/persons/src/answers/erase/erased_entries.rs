@@ -124,15 +124,21 @@ impl Tree<'_> {
             self.progress,
         )
         .map_err(|cause| self.unreadable(&cause))?;
-        let mut by_target = HashMap::<Vec<u8>, Vec<IndexedEntry>>::new();
+        let mut by_target = HashMap::<Vec<u8>, Vec<_>>::new();
         for (target, link) in targets.into_iter().zip(links) {
-            by_target.entry(target).or_default().push(link);
+            by_target
+                .entry(target)
+                .or_default()
+                .push((link.offset, link.entry.path));
         }
 
         let needed = entries.iter().filter_map(|(name, file)| {
-            let links = by_target.remove(&file.entry.path)?;
-            let file = file.clone();
-            Some((name.clone(), LinkedFile { file, links }))
+            let linked = LinkedFile {
+                links: by_target.remove(&file.entry.path)?,
+                path: file.entry.path.clone(),
+                range: file.range(),
+            };
+            Some((name.clone(), linked))
         });
         Ok(needed.collect())
     }

@@ -259,12 +259,9 @@ fn add_linked_files(
     let targets = link_targets(blocks, snapshot, tree, found.links.clone(), progress)?;
     let targets = HashSet::<Vec<u8>>::from_iter(targets);
     let selected = merged(std::mem::take(&mut found.ranges));
-    let erased = snapshot
-        .linked_files(tree.stream)
-        .iter()
-        .map(|one| &one.file);
-    let needed = erased.filter(|file| targets.contains(&file.entry.path));
-    found.ranges.extend(needed.map(IndexedEntry::range));
+    let erased = snapshot.linked_files(tree.stream).iter();
+    let needed = erased.filter(|file| targets.contains(&file.path));
+    found.ranges.extend(needed.map(|file| file.range.clone()));
 
     let is_selected = |start: u64| {
         let next = selected.partition_point(|range| range.end <= start);
