@@ -7,6 +7,9 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 
 use super::{Encoding, TextError};
 
+/// Number of lines beyond ASCII that the detector gets. It reads only a few megabytes in a second.
+const LINES_MAX: usize = 1000;
+
 /// Returns the encoding that the first bytes of a file prove, and the length of its byte order mark.
 pub(super) fn by_start(bytes: &[u8]) -> Result<Option<(Encoding, usize)>, TextError> {
     Ok(match bytes {
@@ -27,7 +30,13 @@ pub(super) fn by_content(bytes: &[u8], is_last: bool) -> Result<Encoding, TextEr
         return Ok(Encoding::UTF_8);
     }
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
-    detector.feed(bytes, is_last);
+    let lines = bytes.split_inclusive(|&byte| byte == b'\n');
+    let mut evidence = lines.filter(|line| !line.is_ascii());
+    for line in evidence.by_ref().take(LINES_MAX) {
+        detector.feed(line, false);
+    }
+    detector.feed(&[], is_last && evidence.next().is_none());
+
     let guess = Encoding::from(detector.guess(None, Utf8Detection::Deny));
     match guess.decode_start(bytes) == Encoding::WINDOWS_1252.decode_start(bytes) {
         true => Ok(Encoding::WINDOWS_1252),
