@@ -223,7 +223,7 @@ impl TenantOptions {
         file: Option<&Path>,
     ) -> Result<(), Error> {
         let Some(home) = self.plan_home(session) else {
-            return Ok(());
+            return add_waits_of_plans(session, map);
         };
         let exists = |kind: &str| plan_files::path(&home, &self.plan, kind).exists();
         if !map.has_owners() {
@@ -269,6 +269,21 @@ impl TenantOptions {
     fn plan_home(&self, session: &Session) -> Option<PathBuf> {
         session.home().ok().filter(|_| !self.plan.is_empty())
     }
+}
+
+/// Lets a single export stop at the tables that wait in a plan of its home.
+fn add_waits_of_plans(session: &Session, map: &mut Map) -> Result<(), Error> {
+    let (Some(seen), Ok(home)) = (&mut map.seen, session.home()) else {
+        return Ok(());
+    };
+    for entry in std::fs::read_dir(home.join("plans")).into_iter().flatten() {
+        let path = entry?.path();
+        if path.extension().is_some_and(|ending| ending == SEEN) {
+            let kept = Map::read(&path)?.seen.unwrap_or_default();
+            seen.waiting.extend(kept.waiting);
+        }
+    }
+    Ok(())
 }
 
 fn read_if_any(path: &Path) -> Result<Option<Map>, Error> {

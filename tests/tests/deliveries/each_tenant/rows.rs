@@ -264,6 +264,10 @@ fn shared_table_waits_for_a_decision_after_its_grant_is_deleted() {
         .succeeded();
     service.run(&[]).ended(0, &["delivered"]);
 
+    let draft = "export sqlite:shop.db --each-tenant tenants.id --shared layouts --draft";
+    let draft = service.sandbox.ok(&Vec::from_iter(draft.split(' ')));
+    fs::write(service.sandbox.path("map.toml"), draft).expect("writes");
+
     for change in [
         "INSERT INTO layouts VALUES (2, 'of bolt'); INSERT INTO shares VALUES (2, 'Layout', 2, 'owner')",
         "DELETE FROM shares WHERE item_type = 'Layout'",
@@ -274,9 +278,12 @@ fn shared_table_waits_for_a_decision_after_its_grant_is_deleted() {
             .ended(1, &["delivered"])
             .assert_says("the type Layout");
     }
-    service
-        .typed("plan check nightly")
-        .exited(1, "the type Layout");
+    for line in [
+        "plan check nightly",
+        "export sqlite:shop.db --tenant tenants.id=1 --map map.toml",
+    ] {
+        service.typed(line).exited(1, "the type Layout");
+    }
 
     service.typed("plan accept nightly --yes").succeeded();
     service.run(&[]).ended(0, &["delivered"]);
