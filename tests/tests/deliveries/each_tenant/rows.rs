@@ -278,12 +278,12 @@ fn shared_table_waits_for_a_decision_after_its_grant_is_deleted() {
             .ended(1, &["delivered"])
             .assert_says("the type Layout");
     }
-    for line in [
-        "plan check nightly",
-        "export sqlite:shop.db --tenant tenants.id=1 --map map.toml",
-    ] {
-        service.typed(line).exited(1, "the type Layout");
-    }
+    service
+        .typed("plan check nightly")
+        .exited(1, "the type Layout");
+    service
+        .typed("export sqlite:shop.db --tenant tenants.id=1 --map map.toml")
+        .exited(2, "the type Layout");
 
     service.typed("plan accept nightly --yes").succeeded();
     service.run(&[]).ended(0, &["delivered"]);
