@@ -1,5 +1,7 @@
 //! Changes the schema under a running plan.
 
+use std::fs;
+
 use rusqlite::Connection;
 
 use super::{Life, application::MAP, world::SERVER};
@@ -17,7 +19,7 @@ impl Life {
 
         // A deployment brings back the map without the decisions.
         self.world.ok(SERVER, "plan accept nightly --yes");
-        self.world.sandbox.write("map.toml", MAP);
+        self.deploy_map(MAP);
         assert!(!self.world.succeeds(SERVER, "run nightly"));
         self.expect_no_harm();
 
@@ -26,11 +28,17 @@ impl Life {
         self.expect_calm(1);
 
         self.alter("DROP TABLE leads; ALTER TABLE tenants RENAME rating TO fraud_score");
-        self.world
-            .sandbox
-            .write("map.toml", format!("{MAP}leads = 'operator'"));
+        self.deploy_map(&format!("{MAP}leads = 'operator'"));
         self.healthy_day();
-        self.world.sandbox.write("map.toml", MAP);
+        self.deploy_map(MAP);
+    }
+
+    /// A recovered server has its map in another place.
+    fn deploy_map(&self, text: &str) {
+        let plans = self.world.sandbox.path(&format!("{SERVER}/plans.toml"));
+        let plans = fs::read_to_string(plans).expect("reads");
+        let path = plans.lines().find_map(|line| line.strip_prefix("map = "));
+        fs::write(path.expect("a map").trim_matches('"'), text).expect("writes");
     }
 
     fn alter(&self, sql: &str) {
