@@ -3,7 +3,7 @@
 use snapshot::progress::Progress;
 
 use super::{MAP, SHOP, Sample};
-use crate::tenant::newly_met_types;
+use crate::tenant::{newly_met_types, newly_seen};
 
 #[test]
 fn shared_table_waits_if_another_table_gives_its_rows_to_tenants() {
