@@ -114,7 +114,7 @@ impl Options {
         snapshot: &OpenSnapshot,
         source: &[PlannedSource<'_>],
     ) -> Result<(), Error> {
-        let erasures = self.erasures.load(session, &self.keys)?.unpacking();
+        let erasures = self.erasures.load(session, &self.keys)?;
         erasures.apply(session, blocks, snapshot, source).map(drop)
     }
 }

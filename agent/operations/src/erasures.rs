@@ -47,8 +47,8 @@ pub struct Erasures {
     is_ignored: bool,
     /// False if the command has no `--ignore-erasures`.
     is_optional: bool,
-    /// See [`Restored::is_unpacked`].
-    is_unpacked: bool,
+    /// See [`Restored::keeps_archive`].
+    keeps_archive: bool,
     keys: KeyOptions,
 }
 
@@ -82,7 +82,7 @@ impl ErasureOptions {
             list,
             is_ignored: self.ignore_erasures,
             is_optional: true,
-            is_unpacked: false,
+            keeps_archive: false,
             keys: keys.clone(),
         })
     }
@@ -116,9 +116,9 @@ impl Erasures {
         self
     }
 
-    /// Says that the caller lists or unpacks files, and neither copies nor compares their archive.
-    pub(crate) fn unpacking(mut self) -> Self {
-        self.is_unpacked = true;
+    /// Says that the caller copies or compares the archives of files as they are.
+    pub(crate) fn keeping_archives(mut self) -> Self {
+        self.keeps_archive = true;
         self
     }
 
@@ -253,7 +253,7 @@ impl Erasures {
             databases: &databases,
             trees: &trees,
             naming: &naming,
-            is_unpacked: self.is_unpacked,
+            keeps_archive: self.keeps_archive,
         };
         let home = session.open_home_if_any()?;
         if let Some(home) = home.as_ref().filter(|_| !databases.is_empty()) {

@@ -57,7 +57,7 @@ pub fn run(
     on_found: &mut dyn FnMut(Found<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     options.erasures.check()?;
-    let erasures = options.erasures.load(session, &options.keys)?.unpacking();
+    let erasures = options.erasures.load(session, &options.keys)?;
     if let Some(place) = options.place.open(session, &options.keys)? {
         return place.logged(session, "find", || {
             search_place(session, &place, &options.pattern, &erasures, on_found)

@@ -72,7 +72,7 @@ pub fn run(
 ) -> Result<(), Error> {
     let (input, keys, place) = (&options.input, &options.keys, &options.place);
     options.erasures.check()?;
-    let erasures = options.erasures.load(session, keys)?.unpacking();
+    let erasures = options.erasures.load(session, keys)?;
     place.with_snapshot(session, input, keys, "ls", |blocks, snapshot| {
         erasures.apply_to_files(session, blocks, &snapshot)?;
 

@@ -370,6 +370,9 @@ fn hard_links_get_the_content_of_an_erased_file() {
     assert!(!app.0.path("back/up/7").exists());
     assert!(!app.ok("ls latest").contains("up/7"));
 
+    app.ok("migrate latest --into moved");
+    assert_eq!(app.files("moved/up"), app.files("back/up"));
+
     app.ok("import latest --path up/8/twin.pdf --into part");
     assert_eq!(app.files("part"), ["8/twin.pdf"]);
     assert_eq!(read("part/8/twin.pdf"), "terms");

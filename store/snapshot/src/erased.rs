@@ -38,6 +38,7 @@ pub struct LinkedFile {
     /// Place of the file in the archive.
     pub range: Range<u64>,
     pub path: Vec<u8>,
+    pub hash: blake3::Hash,
     /// Offset and path of each link.
     pub links: Vec<(u64, Vec<u8>)>,
 }

@@ -119,8 +119,7 @@ impl<'a> Deliveries<'a> {
         let applied = FurtherKeys::of(self.subscription).with(|keys| {
             let erasures = ErasureOptions::default()
                 .load(self.session, keys)?
-                .mandatory()
-                .unpacking();
+                .mandatory();
             erasures.apply(self.session, &**blocks, snapshot, &sources)
         });
         applied.map_err(|error| {

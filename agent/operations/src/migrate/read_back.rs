@@ -57,7 +57,9 @@ pub(crate) fn read_back(
         for target in candidate_paths(part) {
             let lacks_modes =
                 System::CURRENT == System::Windows && connectors::is_tree(&part.source.engine);
-            found = match connectors::is_bucket(&target) || lacks_modes {
+            // A hard link that has taken over an erased file has other headers than in the snapshot.
+            let has_heirs = (part.streams.iter()).any(|one| !snapshot.linked_files(one).is_empty());
+            found = match connectors::is_bucket(&target) || lacks_modes || has_heirs {
                 true => files_alone(blocks, snapshot, part, buckets, progress)?,
                 false => contents(snapshot, part, &target, progress)?,
             };

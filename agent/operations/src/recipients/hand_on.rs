@@ -80,7 +80,9 @@ pub(super) fn apply_erasures(
         return Ok(false);
     }
     let planned = PLANNER.select(snapshot, &Selection::default())?;
-    let erasures = ErasureOptions::default().load(session, keys)?;
+    let erasures = ErasureOptions::default()
+        .load(session, keys)?
+        .keeping_archives();
     erasures.apply(session, store, snapshot, &planned)?;
     Ok(true)
 }

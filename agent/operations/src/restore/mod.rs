@@ -141,7 +141,7 @@ impl<'a> Planned<'a> {
                 Sequence::plan(session, blocks, snapshot, &into, has_targets, settings)
             })?;
             let sequence = selected.borrow_dependent();
-            let erasures = settings.erasures.load(session, &settings.keys)?.unpacking();
+            let erasures = settings.erasures.load(session, &settings.keys)?;
             let erased = erasures.apply(session, blocks, sequence.snapshot, &sequence.sources)?;
             if !has_targets && !settings.dry_run {
                 casts::refuse_unused(&settings.conversion.casts, [], false)?;

@@ -52,7 +52,8 @@ impl OpenSnapshot {
     }
 
     /// Returns those of the [`OpenSnapshot::erased_entries`] that hard links need.
-    pub(crate) fn linked_files(&self, stream: &Stream) -> &[LinkedFile] {
+    #[must_use]
+    pub fn linked_files(&self, stream: &Stream) -> &[LinkedFile] {
         let tree = (self.erased.0.get()).and_then(|all| all.files.get(&stream.meta.source));
         tree.map_or(&[], |tree| &tree.linked)
     }

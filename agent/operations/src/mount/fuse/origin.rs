@@ -195,9 +195,7 @@ impl<'a> Origin<'a> {
         };
         let session = &brief_session(self.session);
         let erasures = self.options.erasures.load(session, &self.options.keys)?;
-        erasures
-            .unpacking()
-            .apply(session, blocks, &snapshot, &planned)?;
+        erasures.apply(session, blocks, &snapshot, &planned)?;
         Ok(snapshot)
     }
 

@@ -42,7 +42,13 @@ pub fn read_back_contents(
     let mut sum = ContentHash::default();
     stored.read_entries(|indexed, headers, data| {
         let is_root = indexed.path == b"./";
-        let is_same = is_root || matches(indexed, &mut headers.chain(&mut *data), &mut listing)?;
+        let is_same = is_root
+            || matches(
+                stored,
+                indexed,
+                &mut headers.chain(&mut *data),
+                &mut listing,
+            )?;
         io::copy(data, &mut io::sink())?;
         if is_same {
             bytes += indexed.tar_len;
@@ -59,7 +65,12 @@ pub fn read_back_contents(
 }
 
 /// Returns true if the listing has an entry of a tar, and marks it.
-fn matches(indexed: &PathEntry, tar: &mut dyn Read, listing: &mut Listing) -> io::Result<bool> {
+fn matches(
+    stored: &StoredTree<'_>,
+    indexed: &PathEntry,
+    tar: &mut dyn Read,
+    listing: &mut Listing,
+) -> io::Result<bool> {
     let mut content = Undamaged(BufReader::new(tar));
     let mut reader = Reader::new(&mut content, "files", indexed.tar_len, false);
     let Some(entry) = reader.next().map_err(io::Error::other)? else {
@@ -67,7 +78,10 @@ fn matches(indexed: &PathEntry, tar: &mut dyn Read, listing: &mut Listing) -> io
     };
     let expected = match &entry.kind {
         Kind::Directory => Some(Found::Directory),
-        Kind::HardLink(first) => listing.get(first).map(|(found, _)| *found),
+        Kind::HardLink(first) => {
+            let listed = listing.get(first).map(|(found, _)| *found);
+            listed.or_else(|| stored.erased_hash(first).map(Found::File))
+        }
         Kind::File => {
             let mut hasher = blake3::Hasher::new();
             let body = &mut |sink: &mut DataSink<'_>| reader.body(&entry, sink);

@@ -162,6 +162,13 @@ impl<'a> StoredTree<'a> {
         .map_err(Box::new)?)
     }
 
+    /// Returns the hash of an erased file that hard links lead to, by its path in the tree.
+    pub(crate) fn erased_hash(&self, path: &[u8]) -> Option<blake3::Hash> {
+        let mut files = self.snapshot.linked_files(self.tree).iter();
+        let found = files.find(|file| file.path.strip_prefix(b"./") == Some(path));
+        found.map(|file| file.hash)
+    }
+
     /// Returns true if a path or a directory above it is left out. Unlike a walk, a listing also has the content of such a directory.
     fn excludes(&self, path: &[u8], is_directory: bool) -> bool {
         let is_excluded = |path: &[u8], is_directory| {
@@ -241,7 +248,7 @@ impl<'a> StoredTree<'a> {
             if self.left_out.get(target) == Some(&Reason::TooLarge) {
                 return Ok(false);
             }
-            if self.excludes(target, false) {
+            if self.excludes(target, false) || self.erased_hash(target).is_some() {
                 let path = String::from_utf8_lossy(&entry.path);
                 return Err(io::Error::other(format!(
                     "{path:?} is a hard link to a file that is not selected; restore the files, and export them from their directory"

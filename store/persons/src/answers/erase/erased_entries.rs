@@ -49,7 +49,7 @@ impl Tree<'_> {
         &self,
         suspects: &Suspects,
         databases: &mut [Naming<'_>],
-        is_unpacked: bool,
+        keeps_archive: bool,
     ) -> Result<LeftOut, PrivacyError> {
         let Self {
             blocks,
@@ -89,7 +89,7 @@ impl Tree<'_> {
 
         let mut linked = self.linked(&entries, links)?;
         let mut spared = BTreeSet::new();
-        if !is_unpacked {
+        if keeps_archive {
             spared.extend(linked.drain(..).map(|(name, _)| name));
         }
         spare(&mut entries, &spared);
@@ -137,6 +137,7 @@ impl Tree<'_> {
                 links: by_target.remove(&file.entry.path)?,
                 path: file.entry.path.clone(),
                 range: file.range(),
+                hash: file.entry.hash.unwrap_or_default().into(),
             };
             Some((name.clone(), linked))
         });

@@ -51,8 +51,8 @@ pub struct Restored<'a> {
     pub trees: &'a [usize],
     /// All databases of the snapshot. Their rows can name the files in the trees.
     pub naming: &'a [usize],
-    /// True if the files are listed or unpacked. A copy of their archive cannot give the content of one to a hard link.
-    pub is_unpacked: bool,
+    /// True if the archives stay as they are, so that no hard link can take over the content of an erased file.
+    pub keeps_archive: bool,
 }
 
 /// A database of the snapshot after its search.
@@ -171,7 +171,7 @@ impl ErasureList {
                 item: Item { stream, name },
                 progress,
             };
-            let left_out = tree.left_out(&suspects, &mut inputs, restored.is_unpacked)?;
+            let left_out = tree.left_out(&suspects, &mut inputs, restored.keeps_archive)?;
             warnings.incomplete.extend(left_out.warnings(is_doubtful));
             changes.files.insert(stream.meta.source, left_out.into());
         }

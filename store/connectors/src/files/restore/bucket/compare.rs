@@ -56,6 +56,7 @@ pub fn read_back(
     let (mut bytes, mut sum) = (2 * BLOCK_SIZE as u64, ContentHash::default());
     stored.read_entries(|indexed, headers, data| {
         let is_same = matches(
+            stored,
             &tree.folder,
             indexed,
             &mut headers.chain(&mut *data),
@@ -78,6 +79,7 @@ pub fn read_back(
 
 /// Returns true if an entry of a tar is among the objects, and marks its object.
 fn matches(
+    stored: &StoredTree<'_>,
     folder: &Folder,
     indexed: &PathEntry,
     tar: &mut dyn Read,
@@ -94,8 +96,9 @@ fn matches(
     };
     let expected = match &entry.kind {
         Kind::HardLink(first) => {
-            let first = found.get(&*String::from_utf8_lossy(first));
-            first.map(|(digest, _)| digest.hash)
+            let stored_first = found.get(&*String::from_utf8_lossy(first));
+            let hash = stored_first.map(|(digest, _)| digest.hash);
+            hash.or_else(|| stored.erased_hash(first))
         }
         _ => {
             let mut hasher = blake3::Hasher::new();
