@@ -46,26 +46,28 @@ impl Review<'_> {
             let has_default = table
                 .described(column)
                 .is_some_and(|own| own.default.is_some());
-            if values.iter().all(Option::is_none) || (values.len() == 1 && has_default) {
-                continue;
-            }
-
+            let is_default = values.len() == 1 && has_default;
             // A number in each row, such as a position, is often a key of a tenant by chance.
-            let is_name = |text: &String| {
-                let may_be_chance = text.parse::<u64>().is_ok() && !values.contains(&None);
-                tenants.contains(text) && (!may_be_chance || values.len() == 1)
+            let is_dense = values.len() > 1 && !values.contains(&None);
+            let is_name = |text: &String| match text.parse::<u64>() {
+                Ok(0 | 1) if is_default => false,
+                Ok(_) if is_dense => false,
+                _ => mentions(text, &tenants),
             };
-            if values.iter().flatten().all(is_name) {
+            let are_names =
+                values.iter().any(Option::is_some) && values.iter().flatten().all(is_name);
+
+            if are_names && !is_default {
                 return Ok(Some(TableDoubt::Assigned(table.label(column))));
             }
-            if values.len() > 1 {
+            if are_names || values.len() > 1 {
                 doubt.get_or_insert(TableDoubt::Filled(table.label(column)));
             }
         }
         Ok(doubt)
     }
 
-    /// Returns the keys and the texts in the table of tenants.
+    /// Returns the keys and the texts in the table of tenants, in lower case.
     fn names_of_tenants(&self, input: &mut Input<'_>) -> Result<HashSet<String>, PrivacyError> {
         let mut names = HashSet::new();
         for table in self.model.tables().filter(|one| self.holds_tenants(one)) {
@@ -75,11 +77,19 @@ impl Review<'_> {
             let columns: Vec<usize> = (0..table.columns.len()).filter(is_name).collect();
             input.rows(table, &columns, |row| {
                 for &column in &columns {
-                    names.extend(row.value(column)?.map(|value| value.text.into_owned()));
+                    names.extend(row.value(column)?.map(|value| value.text.to_lowercase()));
                 }
                 Ok(())
             })?;
         }
         Ok(names)
     }
+}
+
+/// Returns true if a text is one of the `names`, or has one in a list or in JSON. The words of a sentence do not count.
+fn mentions(text: &str, names: &HashSet<String>) -> bool {
+    let text = text.to_lowercase();
+    let mut items = text.split(['[', ']', '{', '}', '"', ',', ';', ':', '=', '|']);
+    names.contains(&text)
+        || items.any(|item| !item.trim().is_empty() && names.contains(item.trim()))
 }

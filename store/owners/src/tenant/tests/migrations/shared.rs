@@ -153,6 +153,9 @@ fn shared_table_waits_with_its_children_for_a_new_column_that_has_values() {
             ("; UPDATE colours SET stufe = 'birch' WHERE id = 3", true),
             ("; UPDATE colours SET stufe = 2 WHERE id = 3", true),
             ("; UPDATE colours SET stufe = 'birch'", true),
+            (r#"; UPDATE colours SET stufe = '{"for": ["Birch"]}'"#, true),
+            ("; UPDATE colours SET stufe = '[2]' WHERE id = 3", true),
+            ("DEFAULT 2", false),
         ] {
             let mut sample = shop.migrated(&format!("ALTER TABLE colours ADD stufe {change}"));
             let (rows, waiting) = sample.delivery();
