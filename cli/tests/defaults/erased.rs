@@ -346,6 +346,25 @@ fn files_that_only_the_erasure_names_leave_the_deliveries_of_her_tenant() {
 }
 
 #[test]
+fn link_to_an_erased_file_migrates_beside_other_kinds_and_is_not_handed_on() {
+    let app = mapped("", "");
+    app.0.write("up/7/scan.pdf", "hers");
+    app.0.write("up/8/scan.pdf", "his");
+    let sparse = fs::File::create(app.0.path("up/7/sparse")).expect("creates");
+    sparse.set_len(1 << 20).expect("grows");
+    fs::hard_link(app.0.path("up/7/sparse"), app.0.path("up/8/sparse")).expect("links");
+    std::os::unix::fs::symlink("scan.pdf", app.0.path("up/8/newest")).expect("links");
+    app.ok("export sqlite:app.db up");
+    app.ok("subject erase users.id=7 --files up/{users.id}/** --yes");
+
+    app.ok("migrate latest --into moved");
+    assert!(!app.0.path("moved/up/7").exists());
+    let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+    app.run(&format!("recipients add latest {recipient}"))
+        .exited(1, "hard link");
+}
+
+#[test]
 fn hard_links_get_the_content_of_an_erased_file() {
     let app = mapped("", "");
     app.0.write("up/7/terms.pdf", "terms");

@@ -38,9 +38,8 @@ pub struct LinkedFile {
     /// Place of the file in the archive.
     pub range: Range<u64>,
     pub path: Vec<u8>,
-    pub hash: blake3::Hash,
-    /// Offset and path of each link.
-    pub links: Vec<(u64, Vec<u8>)>,
+    /// Place and path of each link.
+    pub links: Vec<(Range<u64>, Vec<u8>)>,
 }
 
 /// Changes to a snapshot. There are none until [`erase`](crate::open::OpenSnapshot::erase) is called.

@@ -80,9 +80,16 @@ pub(super) fn apply_erasures(
         return Ok(false);
     }
     let planned = PLANNER.select(snapshot, &Selection::default())?;
-    let erasures = ErasureOptions::default()
-        .load(session, keys)?
-        .keeping_archives();
+    let erasures = ErasureOptions::default().load(session, keys)?;
     erasures.apply(session, store, snapshot, &planned)?;
+
+    let mut streams = snapshot.manifest.streams.iter();
+    if streams.any(|stream| !snapshot.linked_files(stream).is_empty()) {
+        let root = snapshot.root;
+        let text =
+            format!("cannot copy {root}: a file in it is a hard link to that of an erased person");
+        return Err(Error::failed(text)
+            .with_hint("restore it with `souverain import`, and export the result"));
+    }
     Ok(true)
 }

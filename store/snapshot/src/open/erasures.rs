@@ -101,7 +101,7 @@ impl OpenSnapshot {
 
         let (mut heirs, mut needed) = (Vec::new(), HashSet::new());
         for file in self.linked_files(stream) {
-            if let Some((_, link)) = file.links.iter().find(|(offset, _)| is_read(*offset)) {
+            if let Some((_, link)) = file.links.iter().find(|(place, _)| is_read(place.start)) {
                 heirs.push((&file.path[..], &link[..]));
                 needed.insert(file.range.start);
             }

@@ -15,6 +15,7 @@ use snapshot::{disk::dirs::join, source::SourceError};
 
 use super::{
     bucket::{compare::Undamaged, uploader::without_holes},
+    erased::{ErasedHashes, erased_hashes},
     header::Kind,
     reader::{DataSink, Reader},
 };
@@ -24,6 +25,7 @@ use crate::files::{archive::BLOCK_SIZE, source::StoredTree};
 enum Found {
     Directory,
     File(blake3::Hash),
+    Symlink(blake3::Hash),
     Other,
 }
 
@@ -38,13 +40,14 @@ pub fn read_back_contents(
     key: &ContentKey,
 ) -> Result<(u64, ContentHash), SourceError> {
     let mut listing = list(directory).map_err(SourceError::unreadable(directory))?;
+    let erased = erased_hashes(stored)?;
     let mut bytes = 2 * BLOCK_SIZE as u64;
     let mut sum = ContentHash::default();
     stored.read_entries(|indexed, headers, data| {
         let is_root = indexed.path == b"./";
         let is_same = is_root
             || matches(
-                stored,
+                &erased,
                 indexed,
                 &mut headers.chain(&mut *data),
                 &mut listing,
@@ -66,7 +69,7 @@ pub fn read_back_contents(
 
 /// Returns true if the listing has an entry of a tar, and marks it.
 fn matches(
-    stored: &StoredTree<'_>,
+    erased: &ErasedHashes,
     indexed: &PathEntry,
     tar: &mut dyn Read,
     listing: &mut Listing,
@@ -80,7 +83,7 @@ fn matches(
         Kind::Directory => Some(Found::Directory),
         Kind::HardLink(first) => {
             let listed = listing.get(first).map(|(found, _)| *found);
-            listed.or_else(|| stored.erased_hash(first).map(Found::File))
+            listed.or_else(|| erased.get(first).copied().map(Found::File))
         }
         Kind::File => {
             let mut hasher = blake3::Hasher::new();
@@ -92,7 +95,8 @@ fn matches(
             hashed.map_err(io::Error::other)?;
             Some(Found::File(hasher.finalize()))
         }
-        Kind::Symlink(_) | Kind::Fifo => None,
+        Kind::Symlink(target) => Some(Found::Symlink(blake3::hash(target))),
+        Kind::Fifo => Some(Found::Other),
     };
     let Some((found, is_matched)) = listing.get_mut(&entry.path) else {
         return Ok(false);
@@ -109,6 +113,10 @@ fn list(root: &Path) -> io::Result<Listing> {
             let entry = entry?;
             let path = join(&above, entry.file_name().as_encoded_bytes());
             let found = match entry.file_type()? {
+                kind if kind.is_symlink() => {
+                    let target = fs::read_link(entry.path())?;
+                    Found::Symlink(blake3::hash(target.as_os_str().as_encoded_bytes()))
+                }
                 kind if kind.is_dir() => {
                     directories.push((entry.path(), path.clone()));
                     Found::Directory

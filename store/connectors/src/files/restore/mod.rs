@@ -9,6 +9,7 @@ mod attributes;
 mod bucket;
 mod commit;
 mod contents;
+mod erased;
 mod header;
 mod journals;
 pub(crate) mod layout;

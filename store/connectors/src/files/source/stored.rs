@@ -8,7 +8,7 @@ use std::{
 };
 
 use protocol::{
-    manifest::{SourceMeta, Stream, StreamKind, TableKeys},
+    manifest::{SourceMeta, Stream, StreamKind, StreamMeta, TableKeys},
     paths::{PathEntry, PathKind},
     selection::Selection,
 };
@@ -162,11 +162,28 @@ impl<'a> StoredTree<'a> {
         .map_err(Box::new)?)
     }
 
-    /// Returns the hash of an erased file that hard links lead to, by its path in the tree.
-    pub(crate) fn erased_hash(&self, path: &[u8]) -> Option<blake3::Hash> {
-        let mut files = self.snapshot.linked_files(self.tree).iter();
-        let found = files.find(|file| file.path.strip_prefix(b"./") == Some(path));
-        found.map(|file| file.hash)
+    /// Calls `read` with an archive for each erased file that hard links lead to, and with the path of that file.
+    pub(crate) fn read_erased(
+        &self,
+        mut read: impl FnMut(&[u8], &StreamMeta, &mut dyn Content) -> Result<(), TargetError>,
+    ) -> Result<(), SourceError> {
+        for file in self.snapshot.linked_files(self.tree) {
+            let links = file.links.iter().take(1).map(|(place, _)| place.clone());
+            let ranges: Vec<Range<u64>> = [file.range.clone()].into_iter().chain(links).collect();
+            let mut stream = self.tree.clone();
+            let len: u64 = ranges.iter().map(|range| range.end - range.start).sum();
+            stream.meta.bytes = len + 2 * BLOCK_SIZE as u64;
+            let excerpt = Excerpt {
+                stream: &stream,
+                ranges: Some(&ranges),
+            };
+
+            let path = file.path.strip_prefix(b"./").unwrap_or(&file.path);
+            let take = |content: &mut dyn Content| read(path, &stream.meta, content);
+            import::read(self.blocks, self.snapshot, excerpt, &self.progress, take)
+                .map_err(Box::new)?;
+        }
+        Ok(())
     }
 
     /// Returns true if a path or a directory above it is left out. Unlike a walk, a listing also has the content of such a directory.
@@ -248,7 +265,10 @@ impl<'a> StoredTree<'a> {
             if self.left_out.get(target) == Some(&Reason::TooLarge) {
                 return Ok(false);
             }
-            if self.excludes(target, false) || self.erased_hash(target).is_some() {
+            let mut erased = self.snapshot.linked_files(self.tree).iter();
+            if self.excludes(target, false)
+                || erased.any(|file| file.path.strip_prefix(b"./") == Some(target))
+            {
                 let path = String::from_utf8_lossy(&entry.path);
                 return Err(io::Error::other(format!(
                     "{path:?} is a hard link to a file that is not selected; restore the files, and export them from their directory"

@@ -129,7 +129,7 @@ impl Tree<'_> {
             by_target
                 .entry(target)
                 .or_default()
-                .push((link.offset, link.entry.path));
+                .push((link.range(), link.entry.path));
         }
 
         let needed = entries.iter().filter_map(|(name, file)| {
@@ -137,7 +137,6 @@ impl Tree<'_> {
                 links: by_target.remove(&file.entry.path)?,
                 path: file.entry.path.clone(),
                 range: file.range(),
-                hash: file.entry.hash.unwrap_or_default().into(),
             };
             Some((name.clone(), linked))
         });
@@ -168,7 +167,7 @@ impl LeftOut {
         }
         if self.spared > 0 {
             warnings.push(format!(
-                "files of erased persons that stay, because those of others are hard links to them: {}; `souverain import` leaves them out",
+                "files of erased persons that stay, because those of others are hard links to them: {}; only the restore of a drill has them",
                 self.spared
             ));
         }

@@ -22,6 +22,7 @@ use crate::files::{
     archive::BLOCK_SIZE,
     bucket::{BucketError, BucketTree, Entry, Folder, attributes, pool},
     compare::{Aspect, Difference},
+    restore::erased::{ErasedHashes, erased_hashes},
     restore::{
         header::Kind,
         reader::{DataSink, Reader},
@@ -53,10 +54,11 @@ pub fn read_back(
     read_all(&tree.folder, listing.entries.iter(), |entry, digest| {
         found.extend(digest.map(|digest| (&*entry.key, (digest, false))));
     })?;
+    let erased = erased_hashes(stored)?;
     let (mut bytes, mut sum) = (2 * BLOCK_SIZE as u64, ContentHash::default());
     stored.read_entries(|indexed, headers, data| {
         let is_same = matches(
-            stored,
+            &erased,
             &tree.folder,
             indexed,
             &mut headers.chain(&mut *data),
@@ -79,7 +81,7 @@ pub fn read_back(
 
 /// Returns true if an entry of a tar is among the objects, and marks its object.
 fn matches(
-    stored: &StoredTree<'_>,
+    erased: &ErasedHashes,
     folder: &Folder,
     indexed: &PathEntry,
     tar: &mut dyn Read,
@@ -98,7 +100,7 @@ fn matches(
         Kind::HardLink(first) => {
             let stored_first = found.get(&*String::from_utf8_lossy(first));
             let hash = stored_first.map(|(digest, _)| digest.hash);
-            hash.or_else(|| stored.erased_hash(first))
+            hash.or_else(|| erased.get(first).copied())
         }
         _ => {
             let mut hasher = blake3::Hasher::new();
