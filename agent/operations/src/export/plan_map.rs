@@ -96,12 +96,11 @@ pub(crate) struct Proposal {
     pub(crate) seen: Seen,
 }
 
-/// Adds entries to the file [`SEEN`].
-fn keep_seen(home: &Path, plan: &str, found: Seen) -> Result<(), Error> {
+/// Changes the file [`SEEN`].
+fn change_seen(home: &Path, plan: &str, change: impl FnOnce(&mut Seen)) -> Result<(), Error> {
     let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
     let mut kept = kept.and_then(|map| map.seen).unwrap_or_default();
-    kept.waiting.extend(found.waiting.clone());
-    kept.complete(found);
+    change(&mut kept);
     plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
 }
 
@@ -109,15 +108,15 @@ fn keep_seen(home: &Path, plan: &str, found: Seen) -> Result<(), Error> {
 ///
 /// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
 pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(), Error> {
-    let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
-    let Some(mut kept) = kept.and_then(|map| map.seen) else {
+    if !plan_files::path(home, plan, SEEN).try_exists()? {
         return Ok(());
-    };
+    }
 
-    kept.tables
-        .retain(|name, _| listed.tables.contains_key(name));
-    kept.waiting.clear();
-    plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
+    change_seen(home, plan, |kept| {
+        kept.tables
+            .retain(|name, _| listed.tables.contains_key(name));
+        kept.waiting.clear();
+    })
 }
 
 impl TenantOptions {
@@ -134,12 +133,26 @@ impl TenantOptions {
             return Ok(request);
         };
 
-        // Only a decision ends the wait of a shared table, not the deletion of the row that began it.
-        let met = tenant::newly_met_types(database, &request, &session.progress)?;
-        if !met.waiting.is_empty() {
-            keep_seen(&home, &self.plan, met.clone())?;
-            let seen = request.map.seen.get_or_insert_default();
-            seen.waiting.extend(met.waiting);
+        let example = match &self.each_tenant {
+            // A round takes its example from the hosted tenants, and so needs no census.
+            Some(each) if !occasion.ids.is_empty() => {
+                each.example(database, &request, occasion.ids)?
+            }
+            _ => self.example(session, database, &request, occasion.ids)?,
+        };
+        let Some(example) = example else {
+            return Ok(request);
+        };
+
+        let waits = tenant::waits(database, &example, &session.progress)?;
+        if let Some(seen) = request
+            .map
+            .seen
+            .as_mut()
+            .filter(|seen| seen.waiting != waits)
+        {
+            seen.waiting.clone_from(&waits);
+            change_seen(&home, &self.plan, |kept| kept.waiting = waits)?;
         }
         Ok(request)
     }
@@ -203,7 +216,7 @@ impl TenantOptions {
             let found =
                 tenant::newly_seen(database, &example, earlier.as_ref(), &session.progress)?;
             if occasion.saves {
-                keep_seen(home, &self.plan, found.clone())?;
+                change_seen(home, &self.plan, |kept| kept.complete(found.clone()))?;
             }
             request.map.seen.get_or_insert_default().complete(found);
         }
@@ -280,7 +293,7 @@ fn add_waits_of_plans(session: &Session, map: &mut Map) -> Result<(), Error> {
         let path = entry?.path();
         if path.extension().is_some_and(|ending| ending == SEEN) {
             let kept = Map::read(&path)?.seen.unwrap_or_default();
-            seen.waiting.extend(kept.waiting);
+            seen.add_waits(kept.waiting);
         }
     }
     Ok(())

@@ -1,6 +1,9 @@
 //! The tables, columns and code that the operator has seen. Anything else is new, and waits for a decision.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::Deserialize;
 use tables::schema::{Schema, Table};
@@ -39,18 +42,45 @@ pub struct Seen {
     pub tables: BTreeMap<String, Vec<String>>,
     /// Digest of each piece of code, by its name.
     pub code: BTreeMap<String, String>,
-    /// Shared tables that wait for a type which a round has met. The wait outlasts the rows with that type.
-    pub waiting: BTreeMap<String, NewType>,
+    /// Signs that rounds have met. Only a decision ends the wait for one, not its removal from the database.
+    pub waiting: Waits,
 }
 
-/// Type in a polymorphic link that the map lacks, and that can give the rows of a shared table to single owners.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+/// Signs by the name of their shared table.
+pub type Waits = BTreeMap<String, BTreeSet<Sign>>;
+
+/// Column, or type in a polymorphic link, that can say for whom the rows of a shared table are.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct NewType {
-    pub link: String,
-    pub value: String,
-    /// False if the type names no table, and so can mean any.
-    pub is_named: bool,
+pub struct Sign {
+    pub column: String,
+    #[serde(rename = "type")]
+    pub kind: Option<String>,
+    /// False if the values merely differ, or if the type names no table.
+    pub names_owners: bool,
+    /// Number of things that the map said about the sign when a round met it. A further one is a decision.
+    pub mentions: u8,
+}
+
+impl fmt::Display for Sign {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.kind {
+            Some(kind) => write!(f, "the type {kind} of {}", self.column),
+            None => f.write_str(&self.column),
+        }
+    }
+}
+
+impl Sign {
+    fn to_toml(&self) -> Value {
+        let kind = self.kind.iter().map(|kind| ("type", kind.into()));
+        let rest = [
+            ("column", Value::from(&self.column)),
+            ("names_owners", self.names_owners.into()),
+            ("mentions", i64::from(self.mentions).into()),
+        ];
+        kind.chain(rest).collect()
+    }
 }
 
 impl Map {
@@ -73,8 +103,14 @@ impl Seen {
     pub fn complete(&mut self, mut other: Self) {
         other.tables.append(&mut self.tables);
         other.code.append(&mut self.code);
-        other.waiting.append(&mut self.waiting);
+        other.add_waits(std::mem::take(&mut self.waiting));
         *self = other;
+    }
+
+    pub fn add_waits(&mut self, waits: impl IntoIterator<Item = (String, BTreeSet<Sign>)>) {
+        for (table, signs) in waits {
+            self.waiting.entry(table).or_default().extend(signs);
+        }
     }
 
     /// Marks the links between the tables that a map gives to everybody.
@@ -106,23 +142,20 @@ impl Seen {
     pub fn to_toml(&self) -> String {
         let mut map = DocumentMut::new();
         self.write(&mut map);
-        for (table, new) in &self.waiting {
-            let line = Value::from_iter([
-                ("link", Value::from(&new.link)),
-                ("value", Value::from(&new.value)),
-                ("is_named", Value::from(new.is_named)),
-            ]);
+        for (table, signs) in &self.waiting {
+            let line: Value = signs.iter().map(Sign::to_toml).collect();
             section(section(&mut map, "seen"), "waiting").insert(table, line.into());
         }
         map.to_string()
     }
 
-    /// Replaces the list at the end of a map. The lines that stay keep their comments.
+    /// Replaces the list at the end of a map, and ends its waits. The lines that stay keep their comments.
     pub fn write(&self, map: &mut DocumentMut) {
         let earlier = map.remove("seen");
         let is_first = earlier.is_none();
         map.extend(earlier.map(|item| ("seen", item)));
         let seen = section(map, "seen");
+        seen.remove("waiting");
         seen.set_implicit(!self.tables.is_empty() || !self.code.is_empty());
 
         let tables = self.tables.iter();

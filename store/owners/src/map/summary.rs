@@ -75,9 +75,9 @@ impl Map {
             let known = before.tables.get(table);
             let is_for_all =
                 |line: Option<&OwnerLine>| line.is_some_and(|line| line.owner == Owner::Everybody);
-            if (self.not_shared.contains(table) && !earlier.not_shared.contains(table))
-                || (is_for_all(earlier.line(table)) && !is_for_all(line))
-            {
+            let stops = (self.not_shared.contains(table) && !earlier.not_shared.contains(table))
+                || (is_for_all(earlier.line(table)) && !is_for_all(line));
+            if stops {
                 decisions.push(format!("stop giving each tenant all rows of {table}"));
             }
             if let Some(line) = line.filter(|&line| Some(line) != earlier.line(table)) {
@@ -86,13 +86,12 @@ impl Map {
                 decisions.push(format!("treat the table {table} as the map says"));
             }
 
-            let is_shared = is_for_all(line) || (line.is_none() && self.shared.contains(table));
-            if let Some(new) = before.waiting.get(table).filter(|_| is_shared) {
-                decisions.push(format!(
-                    "still give each tenant all rows of {table}, whatever the type {} of {} has named",
-                    new.value, new.link
-                ));
-            }
+            let signs = before.waiting.get(table).filter(|_| !stops);
+            decisions.extend(signs.into_iter().flatten().map(|sign| {
+                format!(
+                    "still give each tenant all rows of {table}, whatever {sign} says about them"
+                )
+            }));
 
             let leaves =
                 !self.exclude.contains(table) && line.is_none_or(OwnerLine::gives_whole_rows);
@@ -105,9 +104,6 @@ impl Map {
                     earlier.withhold.contains(&label),
                 ) {
                     (true, false) => decisions.push(format!("withhold the column {label}")),
-                    (false, _) if is_new && is_shared => decisions.push(format!(
-                        "deliver the column {label}, and still give each tenant all rows of {table}"
-                    )),
                     (false, _) if is_new && leaves => {
                         decisions.push(format!("deliver the column {label}"));
                     }

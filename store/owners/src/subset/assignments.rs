@@ -6,7 +6,6 @@ use tables::schema::Table;
 
 use super::{
     columns::ColumnId,
-    doubts::TableDoubt,
     waiting::{Review, Waiting},
 };
 use crate::{
@@ -14,7 +13,7 @@ use crate::{
     input::Input,
     map::{
         Missing, Owner, OwnerLine,
-        seen::{self, NewType},
+        seen::{self, Sign},
     },
     model::{TypeInUse, names::short_name, purposes},
 };
@@ -23,8 +22,8 @@ use crate::{
 const EXCLUSIVE: &[&str] = &["private", "own", "custom", "personal"];
 
 impl Review<'_> {
-    /// Returns the doubt about a shared table that another one has linked to owners since the operator saw it.
-    pub(super) fn new_assignment(&self, shared: &Table) -> Option<TableDoubt> {
+    /// Returns the column of another table that has linked a shared one to owners since the operator saw it.
+    pub(super) fn new_assignment(&self, shared: &Table) -> Option<Sign> {
         if self.unseen().is_empty() || purposes::is_public_list(shared) {
             return None;
         }
@@ -36,11 +35,11 @@ impl Review<'_> {
                 && !self.is_decided(table, column)
         };
         let (at, column) = self.referrers(shared).find(assigns)?;
-        Some(TableDoubt::Assigned(self.schema.tables[at].label(column)))
+        Some(self.sign(self.schema.tables[at].label(column), None, true))
     }
 
     /// Reads the types that the map lacks in the polymorphic pairs which can give shared rows to owners.
-    pub(crate) fn new_types(&self, input: &mut Input<'_>) -> Result<Vec<TypeInUse>, PrivacyError> {
+    pub(super) fn new_types(&self, input: &mut Input<'_>) -> Result<Vec<TypeInUse>, PrivacyError> {
         let can_be_private =
             |table: &Table| self.is_shared(table.index) && !purposes::is_public_list(table);
         let pairs = self.model.pairs.keys().copied();
@@ -73,39 +72,30 @@ impl Review<'_> {
         Ok(types)
     }
 
-    /// Returns the type that names a shared table, or may name it: one of the new `types`, or one that an earlier round has met.
-    pub(crate) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<NewType> {
+    /// Returns the one of the new `types` that names a shared table, or may name it.
+    pub(super) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<Sign> {
         if purposes::is_public_list(shared) {
             return None;
         }
 
         let first = self.model.first(shared).index;
         let named = types.iter().find(|one| one.parent == Some(first));
-        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()));
-        let present = found.map(|one| NewType {
-            link: self.schema.tables[one.key.0].label(one.key.1),
-            value: one.value.clone(),
-            is_named: named.is_some(),
-        });
-
-        let is_open = |new: &&NewType| {
-            let line = self.declared.links.get(&new.link);
-            line.is_none_or(|line| !line.types.contains_key(&new.value))
-        };
-        let seen = self.declared.seen.as_ref();
-        let earlier = seen.and_then(|seen| seen.waiting.get(&self.name(shared)));
-        let all = present.into_iter().chain(earlier.filter(is_open).cloned());
-        all.max_by_key(|new| new.is_named)
+        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()))?;
+        let link = self.schema.tables[found.key.0].label(found.key.1);
+        Some(self.sign(link, Some(found.value.clone()), named.is_some()))
     }
 
     /// Returns true if a shared table waits because of this column.
     pub(crate) fn assigns_shared_rows(&self, table: &Table, column: usize) -> bool {
-        let doubt = TableDoubt::Assigned(table.label(column));
+        let label = table.label(column);
         let mut shared = self
             .model
             .tables()
             .filter(|one| self.is_shared(one.index) && self.known(one).is_some());
-        shared.any(|one| self.new_assignment(one).as_ref() == Some(&doubt))
+        shared.any(|one| {
+            self.new_assignment(one)
+                .is_some_and(|sign| sign.column == label)
+        })
     }
 
     /// Returns the columns that the operator has not seen, and that can be links.

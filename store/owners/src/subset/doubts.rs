@@ -3,7 +3,7 @@
 use tables::schema::Table;
 
 use super::owners::decisions::DRAFT_HINT;
-use crate::{Problem, map::seen::NewType};
+use crate::{Problem, map::seen::Sign};
 
 /// Reason why a column waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,14 +22,12 @@ pub(crate) enum TableDoubt {
     NoLine,
     /// Only a pattern, or the schema of the tenant, gives the table an owner.
     New,
-    /// Each tenant gets all rows, but this column can now name their owner.
-    Divided(String),
-    /// Each tenant gets all rows, but this column, of another table or by its values, can now give them to single owners.
-    Assigned(String),
-    /// Each tenant gets all rows, but a new type in a polymorphic link can give them to single owners.
-    Typed(NewType),
-    /// Each tenant gets all rows, but this new column, of the table or of a parent, has values that can say for whom a row is.
-    Filled(String),
+    /// Each tenant gets all rows, but this column can now name their owner. The sign is the column itself, or that of its parent.
+    Divided(String, Sign),
+    /// Each tenant gets all rows, but a column of another table, the values of a new one, or a new type can say for whom a row is.
+    Marked(Sign),
+    /// Each tenant gets all rows, but an earlier round has met this sign, and no decision has followed.
+    Earlier(Sign),
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -37,13 +35,23 @@ pub(crate) enum TableDoubt {
 impl TableDoubt {
     /// Returns the doubt about a shared table whose `column` refers to the table with this one.
     pub(super) fn of_child(&self, column: &str) -> Option<Self> {
+        let sign = self.sign()?;
+        Some(if sign.names_owners {
+            Self::Divided(column.to_owned(), sign.clone())
+        } else {
+            self.clone()
+        })
+    }
+
+    pub(crate) fn sign(&self) -> Option<&Sign> {
         match self {
-            Self::Divided(_) | Self::Assigned(_) | Self::Typed(NewType { is_named: true, .. }) => {
-                Some(Self::Divided(column.to_owned()))
-            }
-            Self::Filled(_) => Some(self.clone()),
-            _ => None,
+            Self::Divided(_, sign) | Self::Marked(sign) | Self::Earlier(sign) => Some(sign),
+            Self::NoLine | Self::New | Self::Needs(_) => None,
         }
+    }
+
+    pub(super) fn names_owners(&self) -> bool {
+        self.sign().is_some_and(|sign| sign.names_owners)
     }
 
     pub(crate) fn problem(&self, table: &Table) -> Problem {
@@ -51,30 +59,38 @@ impl TableDoubt {
         let what = match self {
             Self::NoLine => format!("the map gives the table {name} no owner"),
             Self::New => format!("the table {name} is new, and the map does not name it"),
-            Self::Divided(column) => {
-                let line = format!("\"{name}.{column}\" = \"none\"");
-                return divided(name, column, &format!("write {line} under [links]"));
+            Self::Divided(column, _) => {
+                let remedy = no_link(&format!("{name}.{column}"));
+                return divided(name, &format!("{column} can now say"), &remedy);
             }
-            Self::Assigned(label) => {
-                return divided(name, label, &format!("give {label} its line under [links]"));
-            }
-            Self::Typed(NewType { link, value, .. }) => {
-                let remedy = format!("add the type to the line of {link} under [links]");
-                return divided(name, &format!("the type {value} of {link}"), &remedy);
-            }
-            Self::Filled(label) => format!(
-                "the table {name} is for everybody, but the values of the new column {label} may say for whom a row is"
+            Self::Marked(sign) if sign.kind.is_none() && !sign.names_owners => format!(
+                "the table {name} is for everybody, but the values of the new column {sign} may say for whom a row is"
             ),
+            Self::Marked(sign) => {
+                let remedy = match sign.kind {
+                    Some(_) => format!("add the type to the line of {} under [links]", sign.column),
+                    None => format!("give {sign} its line under [links]"),
+                };
+                return divided(name, &format!("{sign} can now say"), &remedy);
+            }
+            Self::Earlier(sign) => {
+                let cause = format!("an earlier run has found that {sign} could say");
+                return divided(name, &cause, &no_link(&sign.column));
+            }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
         };
         Problem::new(what, DRAFT_HINT)
     }
 }
 
+fn no_link(column: &str) -> String {
+    format!("write \"{column}\" = \"none\" under [links]")
+}
+
 /// `remedy` keeps the table for everybody.
-fn divided(table: &str, column: &str, remedy: &str) -> Problem {
+fn divided(table: &str, cause: &str, remedy: &str) -> Problem {
     Problem::new(
-        format!("the table {table} is for everybody, but {column} can now say who may have a row"),
+        format!("the table {table} is for everybody, but {cause} who may have a row"),
         format!(
             "if each tenant may still have all rows, {remedy}; otherwise run `souverain plan accept PLAN`, and check its line under [owners]"
         ),

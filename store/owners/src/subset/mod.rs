@@ -31,6 +31,7 @@ pub mod scope;
 pub mod seed;
 pub mod select;
 pub mod settled;
+mod signs;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transient;

@@ -4,19 +4,19 @@ use std::collections::HashSet;
 
 use tables::schema::Table;
 
-use super::{doubts::TableDoubt, waiting::Review};
-use crate::{PrivacyError, input::Input, model::purposes};
+use super::waiting::Review;
+use crate::{PrivacyError, input::Input, map::seen::Sign, model::purposes};
 
 /// Number of different values of a column that are enough to judge it.
 const VALUES_MAX: usize = 1000;
 
 impl Review<'_> {
-    /// Returns the doubt about a shared table in which the values of a new column name tenants, or differ between rows.
+    /// Returns a new column of a shared table whose values name tenants, or differ between rows.
     pub(super) fn new_values(
         &self,
         input: &mut Input<'_>,
         table: &Table,
-    ) -> Result<Option<TableDoubt>, PrivacyError> {
+    ) -> Result<Option<Sign>, PrivacyError> {
         let at = table.index;
         if !self.is_shared(at) || self.known(table).is_none() || purposes::is_public_list(table) {
             return Ok(None);
@@ -24,7 +24,7 @@ impl Review<'_> {
         let unseen = self.unseen().range((at, 0)..(at + 1, 0));
         let columns: Vec<usize> = unseen
             .map(|&(_, column)| column)
-            .filter(|&column| !self.names(table, column) && !self.is_link(table, column))
+            .filter(|&column| !self.is_link(table, column))
             .collect();
         if columns.is_empty() {
             return Ok(None);
@@ -41,7 +41,7 @@ impl Review<'_> {
         })?;
 
         let tenants = self.names_of_tenants(input)?;
-        let mut doubt = None;
+        let mut weak = None;
         for (values, column) in all.iter().zip(columns) {
             let has_default = table
                 .described(column)
@@ -58,13 +58,13 @@ impl Review<'_> {
                 values.iter().any(Option::is_some) && values.iter().flatten().all(is_name);
 
             if are_names && !is_default {
-                return Ok(Some(TableDoubt::Assigned(table.label(column))));
+                return Ok(Some(self.sign(table.label(column), None, true)));
             }
-            if are_names || values.len() > 1 {
-                doubt.get_or_insert(TableDoubt::Filled(table.label(column)));
+            if (are_names || values.len() > 1) && !self.names(table, column) {
+                weak.get_or_insert_with(|| self.sign(table.label(column), None, false));
             }
         }
-        Ok(doubt)
+        Ok(weak)
     }
 
     /// Returns the keys and the texts in the table of tenants, in lower case.

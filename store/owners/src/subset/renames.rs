@@ -10,7 +10,7 @@ use toml_edit::{DocumentMut, Formatted, Item, Key, TableLike, Value, visit_mut::
 use crate::{
     map::{
         Map, is_similar,
-        seen::{Seen, entries, parts},
+        seen::{Seen, Sign, entries, parts},
     },
     model::{names::short_name, purposes, secrets},
 };
@@ -162,9 +162,13 @@ impl Renames {
                 .insert(self.of(&table).unwrap_or(table), entries);
         }
 
-        for (table, mut new) in std::mem::take(&mut seen.waiting) {
-            new.link = self.of(&new.link).unwrap_or(new.link);
-            seen.waiting.insert(self.of(&table).unwrap_or(table), new);
+        let renamed = |sign: Sign| Sign {
+            column: self.of(&sign.column).unwrap_or(sign.column),
+            ..sign
+        };
+        for (table, signs) in std::mem::take(&mut seen.waiting) {
+            let signs = signs.into_iter().map(renamed).collect();
+            seen.add_waits([(self.of(&table).unwrap_or(table), signs)]);
         }
     }
 

@@ -28,7 +28,7 @@ pub(crate) struct Waiting {
 
 impl Waiting {
     /// Lets a table wait as a whole.
-    fn hold(&mut self, table: usize, doubt: TableDoubt) {
+    pub(super) fn hold(&mut self, table: usize, doubt: TableDoubt) {
         self.columns.retain(|id, _| id.0 != table);
         self.tables.insert(table, doubt);
     }
@@ -118,14 +118,14 @@ impl<'a> Review<'a> {
                     .columns
                     .extend(doubt.map(|doubt| ((table.index, column), doubt)));
             }
-            if let Some(doubt) = self.new_values(input, table)? {
-                waiting.hold(table.index, doubt);
+            if let Some(sign) = self.new_values(input, table)? {
+                waiting.hold(table.index, TableDoubt::Marked(sign));
             }
         }
 
-        while let Some((at, doubt)) = self.child_of_divided(&waiting) {
-            waiting.hold(at, doubt);
-        }
+        self.hold_children(&mut waiting);
+        self.hold_for_earlier_signs(&mut waiting);
+        self.hold_children(&mut waiting);
 
         for (at, column) in self.needed(&waiting) {
             let name = self.schema.tables[at].columns[column].name.clone();
@@ -283,10 +283,14 @@ impl<'a> Review<'a> {
         let is_shared = self.is_shared(table.index);
         match self.known(table) {
             Some(known) if is_shared => {
-                let divided = self.new_way(table, known).map(TableDoubt::Divided);
-                divided
-                    .or_else(|| self.new_assignment(table))
-                    .or_else(|| self.new_type(table, new_types).map(TableDoubt::Typed))
+                if let Some(column) = self.new_way(table, known) {
+                    let sign = self.sign(table.label(column), None, true);
+                    let name = table.columns[column].name.clone();
+                    return Some(TableDoubt::Divided(name, sign));
+                }
+                let sign = self.new_assignment(table);
+                sign.or_else(|| self.new_type(table, new_types))
+                    .map(TableDoubt::Marked)
             }
             None if self.declared.seen.is_some() && !self.is_named(table) => {
                 let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
@@ -297,7 +301,7 @@ impl<'a> Review<'a> {
     }
 
     /// Returns a column of a shared table that can lead to an owner, and did not when it had the `known` entries.
-    fn new_way(&self, table: &Table, known: &[String]) -> Option<String> {
+    fn new_way(&self, table: &Table, known: &[String]) -> Option<usize> {
         let is_way = |&column: &usize| {
             let mut ways = self.references(table, column);
             let own = &table.columns[column].name;
@@ -317,8 +321,13 @@ impl<'a> Review<'a> {
                 || self.leads_to_owner(table, column, true)
                 || self.names_owner(table, column, &self.parents(table, column))
         };
-        let column = (0..table.columns.len()).find(is_way)?;
-        Some(table.columns[column].name.clone())
+        (0..table.columns.len()).find(is_way)
+    }
+
+    fn hold_children(&self, waiting: &mut Waiting) {
+        while let Some((at, doubt)) = self.child_of_divided(waiting) {
+            waiting.hold(at, doubt);
+        }
     }
 
     /// Returns a shared table that refers to one whose rows can now have owners, and the doubt that follows from that.
@@ -345,7 +354,7 @@ impl<'a> Review<'a> {
         // An owner goes first, because accepting a filled column changes no line.
         inherited
             .into_iter()
-            .min_by_key(|(_, doubt)| matches!(doubt, TableDoubt::Filled(_)))
+            .min_by_key(|(_, doubt)| !doubt.names_owners())
     }
 
     /// Returns the tables that a column refers to, by a declaration or by its name.

@@ -19,7 +19,7 @@ use crate::{
     map::{
         Map, Owner, OwnerLine, Seen,
         document::{append, section},
-        seen::{self, NewType},
+        seen::{self, Waits},
     },
     model::{Model, TableKind, purposes},
     subset::{
@@ -146,35 +146,25 @@ pub fn newly_seen(
     Ok(found)
 }
 
-/// Returns a list with the shared tables that wait for a type, as far as the list of the map lacks them.
-pub fn newly_met_types(
+/// Returns the signs for which shared tables wait: those that the map remembers and has not decided on, and the new ones.
+pub fn waits(
     database: &mut dyn Database,
     request: &Request,
     progress: &Progress,
-) -> Result<Seen, PrivacyError> {
+) -> Result<Waits, PrivacyError> {
     let schema = Schema::read(database.description())?;
     let mut input = Input::new(Box::new(database), progress);
+    let earlier = request.map.seen.as_ref().map(|seen| seen.waiting.clone());
+
+    let request = request.completed(&mut input, &schema)?;
     let declared = &request.map;
     let model = Model::new(&schema, declared)?;
-    let map = declared.resolve(&schema)?;
-    let scope = Scope::locate(&mut input, &schema, &model, &mut map.clone(), request)?;
+    let mut map = declared.resolve(&schema)?;
+    let scope = Scope::locate(&mut input, &schema, &model, &mut map, &request)?;
 
     let review = Review::new(&schema, &model, declared, &map, &scope);
-    let types = review.new_types(&mut input)?;
-
-    let mut found = Seen::default();
-    for table in model.tables().filter(|table| review.is_shared(table.index)) {
-        let name = review.name(table);
-        let earlier = declared
-            .seen
-            .as_ref()
-            .and_then(|seen| seen.waiting.get(&name));
-        let new = review
-            .new_type(table, &types)
-            .filter(|new| Some(new) != earlier);
-        found.waiting.extend(new.map(|new| (name, new)));
-    }
-    Ok(found)
+    let waiting = review.waiting(&mut input)?;
+    Ok(review.waits(earlier.unwrap_or_default(), &waiting))
 }
 
 /// Prepares the text of a map for a draft: applies the renames, decides on the new columns, and counts all tables as seen.
@@ -286,18 +276,17 @@ impl Change {
         let doubt = waiting.tables.get(&table.index)?;
         let own = line.filter(|line| is_listed && line.owner != Owner::Everybody);
         let change = match doubt {
-            TableDoubt::Typed(NewType {
-                is_named: false, ..
-            })
-            | TableDoubt::Filled(_)
-            | TableDoubt::Needs(_) => return None,
+            TableDoubt::Marked(sign) | TableDoubt::Earlier(sign) if !sign.names_owners => {
+                return None;
+            }
+            TableDoubt::Needs(_) => return None,
             TableDoubt::New if !review.is_delicate(table) => return None,
-            TableDoubt::Divided(column) => {
+            TableDoubt::Divided(column, _) => {
                 let line = review.line_after_division(table, column, waiting);
                 line.map_or(Self::Draft, |line| Self::Line(Box::new(line)))
             }
             // A draft would give the table to everybody again, if its name is that of a list.
-            TableDoubt::Assigned(_) | TableDoubt::Typed(_) => Self::withhold(),
+            TableDoubt::Marked(_) | TableDoubt::Earlier(_) => Self::withhold(),
             _ if line.is_some() && !is_listed => Self::Draft,
             TableDoubt::NoLine | TableDoubt::New => Self::withhold(),
         };

@@ -40,7 +40,7 @@ use tables::{
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
-pub use decisions::{EarlierColumns, draft_for_plan, newly_met_types, newly_seen, translate};
+pub use decisions::{EarlierColumns, draft_for_plan, newly_seen, translate, waits};
 pub use division::{
     Division, EachTenant, ExportableTable, FrameReader, FrameWriter, RowKeys, StrayGroup, Strays,
     Survey, TableOwner, describe, survey,

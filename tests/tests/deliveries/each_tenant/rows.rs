@@ -291,6 +291,35 @@ fn shared_table_waits_for_a_decision_after_its_grant_is_deleted() {
 }
 
 #[test]
+fn shared_table_waits_for_a_decision_after_its_new_column_is_dropped() {
+    let service = Service::without_tenants();
+    service.change_shop(&format!(
+        "{SHOP}; CREATE TABLE layouts (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO layouts VALUES (1, 'plain')"
+    ));
+    service.add("acme", "1");
+    service
+        .typed("plan add nightly sqlite:shop.db --each-tenant tenants.id --shared layouts --tenants tenants")
+        .succeeded();
+
+    for change in [
+        "ALTER TABLE layouts ADD tenant_id INT; INSERT INTO layouts VALUES (2, 'of bolt', 2)",
+        "ALTER TABLE layouts DROP tenant_id",
+    ] {
+        service.change_shop(change);
+        service
+            .run(&[])
+            .ended(1, &["delivered"])
+            .assert_says("tenant_id");
+        assert!(!service.content("tenants/acme").contains("of bolt"));
+    }
+
+    let accepted = service.typed("plan accept nightly --yes").succeeded();
+    assert!(accepted.stdout.contains("stop giving each tenant all rows"));
+    service.run(&[]).ended(0, &["delivered"]);
+    assert!(!service.content("tenants/acme").contains("of bolt"));
+}
+
+#[test]
 fn reuse_is_seen_without_an_earlier_time_in_the_same_column() {
     let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
     service.change_shop("ALTER TABLE tenants ADD created_at; UPDATE tenants SET created_at = '2020-01-01' WHERE id = 1");

@@ -3,7 +3,16 @@
 use snapshot::progress::Progress;
 
 use super::{MAP, SHOP, Sample};
-use crate::tenant::{newly_met_types, newly_seen};
+use crate::{
+    map::seen::{Seen, Waits},
+    tenant::{newly_seen, waits},
+};
+
+impl Sample {
+    fn waits(&self) -> Waits {
+        waits(&mut *self.open(), &self.of_plan(), &Progress::default()).unwrap()
+    }
+}
 
 #[test]
 fn shared_table_waits_if_another_table_gives_its_rows_to_tenants() {
@@ -91,40 +100,123 @@ fn shared_table_waits_for_a_new_type_in_a_link_that_can_give_its_rows_to_tenants
 }
 
 #[test]
-fn wait_for_a_new_type_outlasts_its_row_and_its_table() {
+fn wait_outlasts_its_cause_and_ends_with_a_decision() {
     let sql = format!(
-        "{SHOP} CREATE TABLE shares (tenant_id INT, item_type TEXT, item_id INT, role TEXT)"
+        "{SHOP} CREATE TABLE shares (tenant_id INT, item_type TEXT, item_id INT, role TEXT);
+        CREATE TABLE shades (colour_id INT, name TEXT)"
     );
-    let map = format!(
-        "{MAP}shares = {{ column = 'tenant_id' }}
-"
-    );
-    let shared = Sample::new(sql, map).migrated(
-        "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shares VALUES (2, 'Colour', 2, 'owner')",
-    );
-    let met = newly_met_types(&mut *shared.open(), &shared.of_plan(), &Progress::default());
-    let met = met.unwrap().to_toml();
-    let map = format!(
-        "{}
-{}",
-        shared.map,
-        &met[met.find("[seen.waiting]").unwrap()..]
-    );
+    let map = format!("{MAP}shares = {{ column = 'tenant_id' }}\nshades = 'everybody'\n");
+    let shop = Sample::new(sql, map);
+    let typed = "INSERT INTO shares VALUES (2, 'Colour', 2, 'owner')";
+    let named = "ALTER TABLE colours ADD stufe; UPDATE colours SET stufe = 'birch' WHERE id = 2";
+    let differs = "ALTER TABLE colours ADD stufe DEFAULT 0; UPDATE colours SET stufe = id - 1";
+    let owned = "ALTER TABLE colours ADD tenant_id INT; UPDATE colours SET tenant_id = id";
+    let joined = "CREATE TABLE palettes (tenant_id INT, colour_id INT)";
+    let weaker = "UPDATE colours SET stufe = name";
 
-    for change in [
-        "DELETE FROM shares",
-        "DELETE FROM shares; ALTER TABLE shares RENAME TO grants",
-        "DROP TABLE shares",
+    for (cause, column, change, is_private) in [
+        (typed, "shares.item_id", "DELETE FROM shares", true),
+        (typed, "shares.item_id", "DROP TABLE shares", true),
+        (
+            typed,
+            "grants.item_id",
+            "DELETE FROM shares; ALTER TABLE shares RENAME TO grants",
+            true,
+        ),
+        (
+            named,
+            "colours.stufe",
+            "UPDATE colours SET stufe = NULL",
+            true,
+        ),
+        (
+            named,
+            "colours.stufe",
+            "ALTER TABLE colours DROP stufe",
+            true,
+        ),
+        (named, "colours.stufe", weaker, true),
+        (
+            owned,
+            "colours.tenant_id",
+            "ALTER TABLE colours DROP tenant_id",
+            true,
+        ),
+        (
+            owned,
+            "colours.tenant_id",
+            "ALTER TABLE colours DROP tenant_id; ALTER TABLE shades DROP colour_id",
+            true,
+        ),
+        (joined, "palettes.colour_id", "DROP TABLE palettes", true),
+        (
+            differs,
+            "colours.stufe",
+            "UPDATE colours SET stufe = 0",
+            false,
+        ),
+        (
+            differs,
+            "colours.stufe",
+            "ALTER TABLE colours DROP stufe",
+            false,
+        ),
     ] {
-        let mut sample = Sample::new(format!("{}; {change}", shared.sql), map.clone());
-        assert_eq!(sample.delivery().1, "colours", "{change}");
+        let rows =
+            "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shades VALUES (2, 'THEIRS')";
+        let met = shop.migrated(&format!("{rows}; {cause}"));
+        let seen = Seen {
+            waiting: met.waits(),
+            ..Seen::default()
+        }
+        .to_toml();
+        let map = format!(
+            "{}\n{}",
+            met.map,
+            &seen[seen.find("[seen.waiting]").unwrap()..]
+        );
+        let mut sample = Sample::new(format!("{}; {change}", met.sql), map);
+
+        let (rows, waiting) = sample.delivery();
+        assert!(
+            waiting.contains("colours shades") && !rows.contains("THEIRS"),
+            "{change}: {waiting} {rows}"
+        );
+        assert!(sample.waits().contains_key("colours"), "{change}");
+
+        let line = format!("{}\n[links]\n'{column}' = 'none'", sample.map);
+        let decided = Sample::new(sample.sql.clone(), line);
+        assert!(decided.delivery().0.contains("THEIRS"), "{change}");
+        assert!(
+            decided.waits().is_empty() || change.contains("RENAME"),
+            "{change}"
+        );
 
         sample.accept();
         let (rows, waiting) = sample.delivery();
-        assert!(
-            waiting.is_empty() && !rows.contains("THEIRS"),
-            "{}",
+        assert_eq!(
+            (&*waiting, rows.contains("THEIRS")),
+            ("", !is_private),
+            "{change}: {}",
             sample.map
+        );
+    }
+}
+
+#[test]
+fn harmless_migration_leaves_no_wait_behind() {
+    let sql = format!("{SHOP} INSERT INTO colours VALUES (2, 'blue')");
+    let shop = Sample::new(sql, MAP.into());
+    for migration in [
+        "SELECT 1",
+        "ALTER TABLE colours RENAME name TO colour_name",
+        "ALTER TABLE colours ADD matt DEFAULT 0",
+        "ALTER TABLE orders ADD colour_id INT REFERENCES colours",
+    ] {
+        assert_eq!(
+            shop.migrated(migration).waits(),
+            Waits::new(),
+            "{migration}"
         );
     }
 }
