@@ -47,8 +47,6 @@ pub struct Erasures {
     is_ignored: bool,
     /// False if the command has no `--ignore-erasures`.
     is_optional: bool,
-    /// See [`Restored::keeps_archive`].
-    keeps_archive: bool,
     keys: KeyOptions,
 }
 
@@ -82,7 +80,6 @@ impl ErasureOptions {
             list,
             is_ignored: self.ignore_erasures,
             is_optional: true,
-            keeps_archive: false,
             keys: keys.clone(),
         })
     }
@@ -113,12 +110,6 @@ impl Erasures {
     /// Leaves out the note that offers `--ignore-erasures`.
     pub(crate) fn mandatory(mut self) -> Self {
         self.is_optional = false;
-        self
-    }
-
-    /// Says that the caller copies or compares the archives of files as they are.
-    pub(crate) fn keeping_archives(mut self) -> Self {
-        self.keeps_archive = true;
         self
     }
 
@@ -253,7 +244,6 @@ impl Erasures {
             databases: &databases,
             trees: &trees,
             naming: &naming,
-            keeps_archive: self.keeps_archive,
         };
         let home = session.open_home_if_any()?;
         if let Some(home) = home.as_ref().filter(|_| !databases.is_empty()) {

@@ -359,6 +359,9 @@ fn link_to_an_erased_file_migrates_beside_other_kinds_and_is_not_handed_on() {
 
     app.ok("migrate latest --into moved");
     assert!(!app.0.path("moved/up/7").exists());
+    app.ok("copy add disk ./disk");
+    app.ok("copy latest --to disk");
+    app.ok("drill latest");
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     app.run(&format!("recipients add latest {recipient}"))
         .exited(1, "hard link");

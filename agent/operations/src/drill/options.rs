@@ -160,7 +160,7 @@ impl Options {
             session.log_entry.begin(home, Action::DRILL)?;
             session.log_entry.add_subject(&root);
         }
-        let erasures = self.erasures.load(session, &self.keys)?.keeping_archives();
+        let erasures = self.erasures.load(session, &self.keys)?;
         let request = Request {
             root,
             holders,

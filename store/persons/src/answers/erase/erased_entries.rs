@@ -33,8 +33,6 @@ pub(super) struct Tree<'a> {
 pub(super) struct LeftOut {
     entries: Vec<(String, IndexedEntry)>,
     linked: Vec<LinkedFile>,
-    /// Number of erased files that stay in a copy of the archive, because they hold the content of a hard link.
-    spared: usize,
 }
 
 /// Directory that stays unless an erasure empties it.
@@ -49,7 +47,6 @@ impl Tree<'_> {
         &self,
         suspects: &Suspects,
         databases: &mut [Naming<'_>],
-        keeps_archive: bool,
     ) -> Result<LeftOut, PrivacyError> {
         let Self {
             blocks,
@@ -87,26 +84,17 @@ impl Tree<'_> {
         }
         spare(&mut entries, &named);
 
-        let mut linked = self.linked(&entries, links)?;
-        let mut spared = BTreeSet::new();
-        if keeps_archive {
-            spared.extend(linked.drain(..).map(|(name, _)| name));
-        }
-        spare(&mut entries, &spared);
+        let linked = self.linked(&entries, links)?;
         add_emptied(&mut entries, folders);
-        Ok(LeftOut {
-            entries,
-            linked: linked.into_iter().map(|(_, file)| file).collect(),
-            spared: spared.len(),
-        })
+        Ok(LeftOut { entries, linked })
     }
 
-    /// Returns those `entries` that one of the other hard links leads to, with their names.
+    /// Returns those `entries` that one of the other hard links leads to.
     fn linked(
         &self,
         entries: &[(String, IndexedEntry)],
         mut links: Vec<IndexedEntry>,
-    ) -> Result<Vec<(String, LinkedFile)>, PrivacyError> {
+    ) -> Result<Vec<LinkedFile>, PrivacyError> {
         if entries.is_empty() {
             return Ok(Vec::new());
         }
@@ -132,13 +120,12 @@ impl Tree<'_> {
                 .push((link.range(), link.entry.path));
         }
 
-        let needed = entries.iter().filter_map(|(name, file)| {
-            let linked = LinkedFile {
+        let needed = entries.iter().filter_map(|(_, file)| {
+            Some(LinkedFile {
                 links: by_target.remove(&file.entry.path)?,
                 path: file.entry.path.clone(),
                 range: file.range(),
-            };
-            Some((name.clone(), linked))
+            })
         });
         Ok(needed.collect())
     }
@@ -156,22 +143,13 @@ impl Tree<'_> {
 
 impl LeftOut {
     /// `is_doubtful` says that only the name of the tree suggests that it is the folder of an erasure.
-    pub(super) fn warnings(&self, is_doubtful: bool) -> Vec<String> {
-        let mut warnings = Vec::new();
-        if is_doubtful && let Some((first, _)) = self.entries.first() {
-            warnings.push(format!(
-                "files that are left out, because an erasure has deleted their paths in a folder of the same name: {}, such as {first}; \
-                 if they are those of others, get them with `--ignore-erasures`",
-                self.count()
-            ));
-        }
-        if self.spared > 0 {
-            warnings.push(format!(
-                "files of erased persons that stay, because those of others are hard links to them: {}; only the restore of a drill has them",
-                self.spared
-            ));
-        }
-        warnings
+    pub(super) fn warning(&self, is_doubtful: bool) -> Option<String> {
+        let (first, _) = self.entries.first().filter(|_| is_doubtful)?;
+        Some(format!(
+            "files that are left out, because an erasure has deleted their paths in a folder of the same name: {}, such as {first}; \
+             if they are those of others, get them with `--ignore-erasures`",
+            self.count()
+        ))
     }
 
     fn count(&self) -> usize {

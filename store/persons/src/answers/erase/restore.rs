@@ -51,8 +51,6 @@ pub struct Restored<'a> {
     pub trees: &'a [usize],
     /// All databases of the snapshot. Their rows can name the files in the trees.
     pub naming: &'a [usize],
-    /// True if the archives stay as they are, so that no hard link can take over the content of an erased file.
-    pub keeps_archive: bool,
 }
 
 /// A database of the snapshot after its search.
@@ -171,8 +169,8 @@ impl ErasureList {
                 item: Item { stream, name },
                 progress,
             };
-            let left_out = tree.left_out(&suspects, &mut inputs, restored.keeps_archive)?;
-            warnings.incomplete.extend(left_out.warnings(is_doubtful));
+            let left_out = tree.left_out(&suspects, &mut inputs)?;
+            warnings.incomplete.extend(left_out.warning(is_doubtful));
             changes.files.insert(stream.meta.source, left_out.into());
         }
         snapshot.erase(changes);
