@@ -8,7 +8,7 @@ import { duration, size, t } from './text.js';
 /**
  * Parts of a job of the API.
  * @typedef {{step: string, bytes: number, total: number?, seconds: number}} Progress
- * @typedef {{id: string, state: string, finished: string?, progress: Progress?, failure: {error: string, hint: string?}?,
+ * @typedef {{id: string, state: string, reason: string?, finished: string?, progress: Progress?, failure: {error: string, hint: string?}?,
  *   results?: Record<string, any>[]}} Job
  */
 

@@ -40,7 +40,7 @@ class Client(Operations):
         return f"Client({self._transport.url!r})"
 
     def download_export(self, url: str) -> Download:
-        """Returns the ZIP file behind the link of `export_person`, whose job must be done. It comes from the server of this client."""
+        """Returns the ZIP file behind the link of `export_person`, whose job must be done or `incomplete`. It comes from the server of this client."""
         return Download(self._transport, path("/downloads/{}", urlsplit(url).path.rpartition("/")[2]))
 
     def wait_for_job(self, job: Job | str, *, timeout: float | None = None) -> Job:

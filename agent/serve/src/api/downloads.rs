@@ -149,10 +149,10 @@ impl Obstacle {
     fn of(job: &Job) -> Option<Self> {
         let mut results = job.results.iter().flatten();
         match job.state {
-            JobState::Done => None,
             JobState::Waiting | JobState::Running => Some(Self::NotReady),
+            _ if job.has_result() => None,
             _ if results.any(|result| result["code"] == "disk-full") => Some(Self::DiskFull),
-            JobState::Failed | JobState::Cancelled => Some(Self::Failed),
+            _ => Some(Self::Failed),
         }
     }
 

@@ -207,6 +207,11 @@ impl Job {
         (self.state, self.reason, self.failure) = (JobState::Failed, Some(reason), Some(failure));
     }
 
+    /// Returns true if the job has done its work, even if the result is incomplete.
+    pub(crate) fn has_result(&self) -> bool {
+        self.state == JobState::Done || self.reason == Some(Reason::Incomplete)
+    }
+
     /// Returns the duration of the last attempt of a finished job.
     pub(crate) fn seconds(&self) -> i64 {
         self.finished

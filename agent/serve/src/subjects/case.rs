@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 use crate::{
     Service, Time,
     error::{Refusal, Result, at},
-    jobs::{Job, JobState, person::PersonLanguage},
+    jobs::{Job, person::PersonLanguage},
     secrets::Place,
     tenants::Tenant,
 };
@@ -95,11 +95,11 @@ pub(super) fn lost() -> crate::ServeError {
     )
 }
 
-/// Deletes what an ended job no longer needs: the name, and a download that is incomplete.
+/// Deletes what an ended job no longer needs: the name, and a download that it has not finished.
 pub(crate) fn settle(service: &Service, job: &Job) -> Result<()> {
     match job.id.parse() {
         Ok(id) if job.request.coverage().is_some() && job.finished.is_some() => {
-            delete_unneeded(service, id, job.state == JobState::Done)
+            delete_unneeded(service, id, job.has_result())
         }
         _ => Ok(()),
     }
@@ -141,7 +141,7 @@ pub(crate) fn clean_up_one(service: &Service, id: Uuid) -> Result<()> {
     }
 }
 
-fn delete_unneeded(service: &Service, job: Uuid, is_complete: bool) -> Result<()> {
+fn delete_unneeded(service: &Service, job: Uuid, is_written: bool) -> Result<()> {
     remove(path(service, job, "person"))?;
     let Some(case) = Case::read(service, job)? else {
         return Ok(());
@@ -150,7 +150,7 @@ fn delete_unneeded(service: &Service, job: Uuid, is_complete: bool) -> Result<()
         .link
         .as_ref()
         .is_some_and(|link| Time::now() < link.expires);
-    if !(is_valid && is_complete)
+    if !(is_valid && is_written)
         && let Some(tenant) = case.tenant(service)?
     {
         download::delete(&tenant.home, job).map_err(at(&tenant.home))?;

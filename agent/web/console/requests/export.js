@@ -5,7 +5,7 @@ import { call } from '../api.js';
 import { button, command, part, sentences, warning } from '../components.js';
 import { h } from '../patch.js';
 import { choice, controls, text, withChanges } from '../forms.js';
-import { finish, jobWarnings } from '../jobs.js';
+import { finish, follow, jobWarnings } from '../jobs.js';
 import { fullTime, t } from '../text.js';
 import { choose } from '../view.js';
 import { mismatch, personFields, personOf } from './person.js';
@@ -32,7 +32,9 @@ export function answerByExport(request) {
     accept: t('Export data'),
     async run(fields) {
       const { job, ...link } = await call('POST', '/requests/exports', { ...personOf(fields, request), ...withChanges(options, fields, defaults) });
-      choose({ answer: { request, ...link, job: await finish(job) } });
+      const ended = await follow(job);
+      // An incomplete export has a download too, and its warnings say what is missing.
+      choose({ answer: { request, ...link, job: ended.reason === 'incomplete' ? ended : await finish(ended) } });
     },
   });
 }

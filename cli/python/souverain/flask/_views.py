@@ -114,7 +114,7 @@ class Views:
         if not (record := _current(visit, "export")):
             return pages.message("export.expired", 410)
         try:
-            job = self.client.wait_for_job(record["job"], timeout=WAIT_S)
+            job = self.wait_for_result(record["job"])
         except TimeoutError:
             return pages.waiting("export.running", ".export")
         except Error as error:
@@ -132,7 +132,7 @@ class Views:
         etag = request.headers.get("If-Range", "")
         start = int(rest[1]) if rest and re.fullmatch(r'"[!#-~]*"', etag) else 0
         try:
-            if self.client.read_job(record["job"])["state"] != "done":
+            if not _has_result(self.client.read_job(record["job"])):
                 return redirect(url_for(".export"), 303)
             _, link = self.ask_for_export(visit, record["key"], record["language"])
             transfer = self.client.download_export(link)._open(start, etag)
@@ -160,7 +160,7 @@ class Views:
         if not (record := _current(visit, "preview")):
             return pages.message("preview.expired", 410)
         try:
-            erasure = Erasure(self.client.wait_for_job(record["job"], timeout=WAIT_S))
+            erasure = Erasure(self.wait_for_result(record["job"]))
         except TimeoutError:
             return pages.waiting("preview.running", ".preview")
         except Error as error:
@@ -197,14 +197,12 @@ class Views:
 
     def erasure_result(self, job_id: str, pages: Pages) -> ResponseReturnValue:
         try:
-            erasure = Erasure(self.client.wait_for_job(job_id, timeout=WAIT_S))
+            erasure = Erasure(self.wait_for_result(job_id))
         except TimeoutError:
             return pages.waiting("erasure.running", ".erasure")
         except JobFailed as error:
-            if error.code != "incomplete":
-                forget("preview", "erasure")
-                return pages.failure(error, "erasure.failed")
-            erasure = Erasure(error.job)
+            forget("preview", "erasure")
+            return pages.failure(error, "erasure.failed")
         except Error as error:
             log(error)
             return pages.message("erasure.unknown", 503 if is_down(error) else 502, link=Link(".erasure"))
@@ -226,6 +224,15 @@ class Views:
         }
         return redirect(self.client.create_portal_link(body)["url"], 303)
 
+    def wait_for_result(self, job_id: str) -> Job:
+        """Returns a job that has done its work, even if the result is incomplete."""
+        try:
+            return self.client.wait_for_job(job_id, timeout=WAIT_S)
+        except JobFailed as error:
+            if _has_result(error.job):
+                return error.job
+            raise
+
     def is_running(self, record: dict[str, Any] | None) -> bool:
         """Returns true if a job has not ended. Clicking again then does not fill the queue of the server."""
         try:
@@ -234,6 +241,10 @@ class Views:
             if error.status in (403, 404):
                 return False
             raise
+
+
+def _has_result(job: Job) -> bool:
+    return job["state"] == "done" or job.get("reason") == "incomplete"
 
 
 def _is_complete(export: Job) -> bool:

@@ -257,8 +257,10 @@ fn errors_and_warnings_name_neither_the_person_nor_a_file() {
     let mut host = Host::of_clinics();
     let token = host.open_to_application();
     host.shell("cd app/scans; ln -sf kim-first.png lou@home.test.png");
-    let (job, _) = host.export(&token, LOU, "done");
+    let (job, link) = host.export(&token, LOU, "failed");
+    assert_eq!(job["reason"], "incomplete");
     assert_eq!(result(&job, "subject_export")["closed"], false);
+    assert!(host.unpack(&link).contains("lou-first"));
     assert!(
         text(&result(&job, "warning")["warning"]).contains("a file of the person"),
         "{job}"

@@ -94,6 +94,11 @@ pub enum Event<'a> {
     ForOperator(&'a str),
 }
 
+enum Answer {
+    Export { is_closed: bool },
+    Erasure(Outcome),
+}
+
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
@@ -106,23 +111,31 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         search.consent = super::Consent::OfPerson;
         options.require_row(&search)?;
         match &options.task {
-            Task::Erase { dry_run, request } => options.erase(&search, *dry_run, *request),
+            Task::Erase { dry_run, request } => options
+                .erase(&search, *dry_run, *request)
+                .map(Answer::Erasure),
             Task::Export(download) => session
                 .logged(|| {
                     (options.export(&search, download, on_event))
                         .map_err(|error| censor.error(&error))
                 })
-                .map(|()| None),
+                .map(|is_closed| Answer::Export { is_closed }),
         }
     };
 
-    // These warnings fail neither a dry run nor an export: the application still needs the steps, or the download.
+    // These warnings do not end the task: the application still needs the steps, or the download.
     let reporter = &session.reporter;
     let (result, warnings) = reporter.counting_anew(|| reporter.holding_warnings(answer));
     reporter.counting_anew(|| options.pass_on(session, &warnings, &censor, on_event))?;
     match result {
-        Ok(Some(outcome)) => outcome.report(&warnings, on_event),
-        Ok(None) => Ok(()),
+        Ok(Answer::Erasure(outcome)) => outcome.report(&warnings, on_event),
+        Ok(Answer::Export { is_closed: true }) => Ok(()),
+        Ok(Answer::Export { is_closed: false }) => Err(Error::incomplete(
+            "the export may lack data, so its request stays open",
+        )
+        .with_hint(
+            "its link gives what was found, and the warnings of the job say what is missing",
+        )),
         Err(error) => Err(options.explain(&error, &censor, on_event)),
     }
 }
@@ -187,12 +200,13 @@ impl Options {
         Ok(())
     }
 
+    /// Returns true if the export is complete, and has closed its request.
     fn export(
         &self,
         search: &Search<'_>,
         download: &Download,
         on_event: OnEvent<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<bool, Error> {
         let Download {
             recipient,
             portable,
@@ -248,7 +262,8 @@ impl Options {
         let mut events = data.counts().map(count).chain([Event::Exported(&exported)]);
         session
             .log_entry
-            .record_printed(events.try_for_each(on_event))
+            .record_printed(events.try_for_each(on_event))?;
+        Ok(exported.closed)
     }
 
     fn erase(
@@ -256,7 +271,7 @@ impl Options {
         search: &Search<'_>,
         dry_run: bool,
         request: Option<u64>,
-    ) -> Result<Option<Outcome>, Error> {
+    ) -> Result<Outcome, Error> {
         let mut plans = Vec::new();
         let result = erase::run_in(search, &KeyOptions::default(), dry_run, &mut |event| {
             if let erase::Event::Plan(plan) = event {
@@ -295,7 +310,7 @@ impl Options {
             close_unless_closed(search, id)?;
             (erased.requests, erased.closed) = (self.ids(&[id]), true);
         }
-        Ok(Some(outcome))
+        Ok(outcome)
     }
 
     /// Shows the warnings without the person. A tenant learns only that the request stays open.

@@ -11,6 +11,8 @@ use crate::{
     subject::erase::{Action, DatabasePlan, FileAction},
 };
 
+const REMAINS: &str = "the warnings of the job say what remains";
+
 /// Rows of one table that an erasure treats alike.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -106,14 +108,18 @@ impl Outcome {
         (self.steps.iter()).try_for_each(|step| on_event(Event::Step(step)))?;
         if self.dry_run {
             self.erased.closed = !stays_open(warnings);
-            return on_event(Event::WouldErase(&self.erased));
+            on_event(Event::WouldErase(&self.erased))?;
+            return match self.erased.closed {
+                true => Ok(()),
+                false => Err(Error::incomplete("the erasure would leave data").with_hint(REMAINS)),
+            };
         }
 
         on_event(Event::Erased(&self.erased))?;
         if stays_open(warnings) || (self.erased.found && !self.erased.closed) {
             return Err(
                 Error::incomplete("the erasure has left data, so its request stays open")
-                    .with_hint("the warnings of the job say what remains"),
+                    .with_hint(REMAINS),
             );
         }
         Ok(())
