@@ -133,18 +133,8 @@ impl TenantOptions {
             return Ok(request);
         };
 
-        let example = match &self.each_tenant {
-            // A round takes its example from the hosted tenants, and so needs no census.
-            Some(each) if !occasion.ids.is_empty() => {
-                each.example(database, &request, occasion.ids)?
-            }
-            _ => self.example(session, database, &request, occasion.ids)?,
-        };
-        let Some(example) = example else {
-            return Ok(request);
-        };
-
-        let waits = tenant::waits(database, &example, &session.progress)?;
+        let each = self.each_tenant.as_ref().map(|each| (each, occasion.ids));
+        let waits = tenant::waits(database, &request, each, &session.progress)?;
         if let Some(seen) = request
             .map
             .seen

@@ -12,7 +12,7 @@ use tables::{
 };
 use toml_edit::{DocumentMut, Item, Value};
 
-use super::conceal::code;
+use super::{EachTenant, conceal::code};
 use crate::{
     PrivacyError, Problem,
     input::Input,
@@ -147,24 +147,43 @@ pub fn newly_seen(
 }
 
 /// Returns the signs for which shared tables wait: those that the map remembers and has not decided on, and the new ones.
+///
+/// `each` has the ids of the tenants, if the request names none.
 pub fn waits(
     database: &mut dyn Database,
     request: &Request,
+    each: Option<(&EachTenant, &[String])>,
     progress: &Progress,
 ) -> Result<Waits, PrivacyError> {
     let schema = Schema::read(database.description())?;
     let mut input = Input::new(Box::new(database), progress);
-    let earlier = request.map.seen.as_ref().map(|seen| seen.waiting.clone());
+    let seen = request.map.seen.as_ref();
+    let earlier = seen.map(|seen| seen.waiting.clone()).unwrap_or_default();
 
-    let request = request.completed(&mut input, &schema)?;
-    let declared = &request.map;
-    let model = Model::new(&schema, declared)?;
-    let mut map = declared.resolve(&schema)?;
-    let scope = Scope::locate(&mut input, &schema, &model, &mut map, &request)?;
+    let mut of_tenant = |request: &Request| {
+        let request = request.completed(&mut input, &schema)?;
+        let declared = &request.map;
+        let model = Model::new(&schema, declared)?;
+        let mut map = declared.resolve(&schema)?;
+        let scope = Scope::locate(&mut input, &schema, &model, &mut map, &request)?;
 
-    let review = Review::new(&schema, &model, declared, &map, &scope);
-    let waiting = review.waiting(&mut input)?;
-    Ok(review.waits(earlier.unwrap_or_default(), &waiting))
+        let review = Review::new(&schema, &model, declared, &map, &scope);
+        Ok(review.waits(earlier.clone(), &review.waiting(&mut input)?))
+    };
+    let Some((each, ids)) = each else {
+        return of_tenant(request);
+    };
+
+    // Without the schema of one tenant, the tables of all would seem new.
+    let mut names = seen.into_iter().flat_map(|seen| seen.tables.keys());
+    let needs_schema = names.any(|name| name.starts_with("*."));
+    // The export reports a tenant whose schema does not fit, and delivers nothing to it.
+    let mut results = each
+        .examples(&schema, request, ids)?
+        .filter(|example| example.tenant_schema.is_some() || !needs_schema)
+        .map(|example| of_tenant(&example));
+    let found = results.find(|result| !matches!(result, Err(PrivacyError::Rules(_))));
+    found.unwrap_or(Ok(earlier))
 }
 
 /// Prepares the text of a map for a draft: applies the renames, decides on the new columns, and counts all tables as seen.

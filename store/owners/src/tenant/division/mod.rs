@@ -156,7 +156,7 @@ impl EachTenant {
         Ok(self.examples(&schema, request, ids)?.next())
     }
 
-    fn examples<'a>(
+    pub(super) fn examples<'a>(
         &'a self,
         schema: &Schema,
         request: &'a Request,

@@ -10,7 +10,13 @@ use crate::{
 
 impl Sample {
     fn waits(&self) -> Waits {
-        waits(&mut *self.open(), &self.of_plan(), &Progress::default()).unwrap()
+        waits(
+            &mut *self.open(),
+            &self.of_plan(),
+            None,
+            &Progress::default(),
+        )
+        .unwrap()
     }
 }
 
