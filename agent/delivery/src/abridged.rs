@@ -1,4 +1,4 @@
-//! A cache of the [`History`] of a log, without the frequent deliveries that the home no longer needs.
+//! A cache of the [`TenantLog`] of a log, without the frequent deliveries that the home no longer needs.
 //!
 //! The first and the last delivery of each day stay in it, so that a daily promise shows no false gap. The cache holds only for
 //! the log whose root it names. Its loss costs one pass over that log.
@@ -21,10 +21,7 @@ use protocol::{
 use serde::{Deserialize, Serialize};
 use store::log::LogReader;
 
-use crate::{
-    Contents, DeliveryError, History, files,
-    history::{Delivery, scan},
-};
+use crate::{Contents, DeliveryError, TenantLog, files, history::scan, rules::Delivery};
 
 const VERSION: u64 = 1;
 /// Number of the newest deliveries that a pass over a long log keeps, whether the home has them or not.
@@ -34,8 +31,8 @@ const RECENT: usize = 1024;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Cache {
     state: LogState,
-    history: History,
-    /// [`History::rounds`] as text.
+    history: TenantLog,
+    /// [`TenantLog::rounds`] as text.
     rounds: Vec<String>,
 }
 
@@ -48,7 +45,7 @@ struct LogState {
     revoked: u64,
 }
 
-impl History {
+impl TenantLog {
     /// Reads the cache, and the entries since. Has each delivery that the home holds, and all that are not frequent.
     pub fn abridged(home: &Path, log: &LogReader) -> Result<Self, DeliveryError> {
         if let Some((mut history, size)) = Cache::load(home, log) {
@@ -63,7 +60,7 @@ impl History {
 
     /// Leaves out the frequent deliveries that are not needed, deletes their lists of tables, and writes the cache.
     ///
-    /// The history must be that of all of `log`. `scope` names the rules that were just applied, for [`History::thinned`].
+    /// The history must be that of all of `log`. `scope` names the rules that were just applied, for [`TenantLog::thinned`].
     pub fn abridge(
         mut self,
         home: &Path,
@@ -101,7 +98,7 @@ impl History {
         self.write_cache(home, log)
     }
 
-    /// Reads as [`History::abridged`] does, but leaves out the old frequent deliveries that are not needed. So the memory does not
+    /// Reads as [`TenantLog::abridged`] does, but leaves out the old frequent deliveries that are not needed. So the memory does not
     /// grow with the entries since the cache. Also returns true if any was left out.
     pub(crate) fn skim(
         home: &Path,
@@ -112,7 +109,7 @@ impl History {
         let mut checked = history.deliveries.len();
         let mut has_skipped = false;
         scan(log, size..log.head().size, |entry, fields| {
-            history.add(entry, fields);
+            history.apply(entry, fields);
             let len = history.deliveries.len();
             // Doubling keeps the work linear in a home that holds all deliveries.
             if len >= 2 * (checked + RECENT) {
@@ -221,7 +218,7 @@ impl Cache {
     }
 
     /// Returns the history and the number of its entries, or `None` unless the cache is intact and fits the log.
-    fn load(home: &Path, log: &LogReader) -> Option<(History, u64)> {
+    fn load(home: &Path, log: &LogReader) -> Option<(TenantLog, u64)> {
         let file = files::read(&path(home, log)).ok()??;
         let (_, bytes) = file
             .split_first_chunk::<32>()

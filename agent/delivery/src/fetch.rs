@@ -18,8 +18,8 @@ use crate::{
     client::{Client, unexpected},
     files,
     format::wire::{Answer, Ask, BLOCKS_MAX},
-    history::Delivery,
     periods::time,
+    rules::Delivery,
     subscription::kept_contents,
 };
 

@@ -14,7 +14,7 @@ use tlog::{
 };
 
 use crate::{
-    DeliveryError, History,
+    DeliveryError, TenantLog,
     client::{Client, unexpected},
     format::wire::{Answer, Ask, Refusal, Sizes},
     give_back,
@@ -60,7 +60,7 @@ pub fn history(
     subscription: &Subscription,
     log: &LogReader,
     client: &Client,
-) -> Result<History, DeliveryError> {
+) -> Result<TenantLog, DeliveryError> {
     let (mut history, has_skipped) = subscription.skim(home, log)?;
     if has_skipped {
         history.write_cache(home, log)?;

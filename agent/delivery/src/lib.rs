@@ -20,7 +20,7 @@ pub mod forgetting;
 pub mod format;
 mod give_back;
 pub mod held_erasures;
-pub mod history;
+mod history;
 pub mod homes;
 pub mod live_copy;
 pub mod lost_erasures;
@@ -36,6 +36,7 @@ mod replica;
 pub mod rollback;
 pub mod roster;
 pub mod rounds;
+pub mod rules;
 pub mod server;
 mod server_holders;
 mod sql_rows;
@@ -53,5 +54,5 @@ pub use self::{
         fingerprint::Fingerprint,
         ticket::{Address, Ticket},
     },
-    history::History,
+    rules::TenantLog,
 };

@@ -14,7 +14,7 @@ use snapshot::home::Home;
 use store::backing;
 use tlog::{hosted, statement::stored::digest};
 
-use crate::{DeliveryError, History, account_state::State, files, pause::own_log};
+use crate::{DeliveryError, TenantLog, account_state::State, files, pause::own_log};
 
 /// File with the digests of the lost lists, one in each line.
 const MARK: &str = "lacked-erasures";
@@ -130,7 +130,7 @@ fn point_at(home: &Path) -> Result<(), DeliveryError> {
 
 /// Returns the digest of the newest list in the log, unless the home has that list.
 fn missing_list(home: &Path) -> Result<Option<String>, DeliveryError> {
-    let Some((_, newest)) = History::abridged(home, &own_log(home)?)?.erasures else {
+    let Some((_, newest)) = TenantLog::abridged(home, &own_log(home)?)?.erasures else {
         return Ok(None);
     };
     Ok(files::kept(home, &newest)?

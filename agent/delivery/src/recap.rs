@@ -15,7 +15,7 @@ use store::log::BUNDLE_WIDTH;
 use tlog::LogError;
 
 use crate::{
-    DeliveryError, Fingerprint, History,
+    DeliveryError, Fingerprint, TenantLog,
     account_state::State,
     format::entries::{inline, inlined},
     homes,
@@ -48,7 +48,7 @@ const UNREPEATABLE: [Action; 9] = [
 #[derive(Debug, Default)]
 pub(crate) struct Recap {
     pub(crate) size: u64,
-    pub(crate) history: History,
+    pub(crate) history: TenantLog,
     /// Subscriptions without an `unsubscribe` entry, by node.
     pub(crate) subscriptions: BTreeMap<String, Logged>,
     /// Size of the log according to the roster. `None` unless the home is behind the roster.
@@ -81,7 +81,7 @@ impl Recap {
         let size = log.head().size;
         let mut recap = Self {
             size,
-            history: History::read(&log)?,
+            history: TenantLog::read(&log)?,
             size_in_roster: size_in_roster(home)?,
             revoked: pause.revoked.clone(),
             ..Self::default()

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use cid::Cid;
 use delivery::{
-    History,
+    TenantLog,
     format::mirror::SignedErasures,
     mirror::{Search, View},
     periods::{self, Horizon, time},
@@ -101,7 +101,7 @@ impl Reach {
 }
 
 /// Describes how a mirror is behind. Receipts do not count, because they follow each round.
-pub(crate) fn lag(mirror: &Mirror, reach: Reach, history: &History) -> Option<String> {
+pub(crate) fn lag(mirror: &Mirror, reach: Reach, history: &TenantLog) -> Option<String> {
     let Reach { size, erasures } = reach;
     let mirror = Printable(&mirror.to_string()).to_string();
     let is_later = |(seq, _)| seq >= size;

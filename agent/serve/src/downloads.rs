@@ -15,7 +15,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cid::Cid;
-use delivery::history::Delivery;
+use delivery::rules::Delivery;
 use operations::car_part;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use snapshot::home::Home;

@@ -14,7 +14,9 @@ use store::log::LogReader;
 use tlog::{Event, Inclusions, LogError, clear_details::HOLDER};
 use zeroize::Zeroizing;
 
-use crate::{Account, DeliveryError, History, account::State, error::random, files, lost_erasures};
+use crate::{
+    Account, DeliveryError, TenantLog, account::State, error::random, files, lost_erasures,
+};
 
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
@@ -156,9 +158,9 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
 /// Returns the last index in the bucket's [`LOG_FILE`], if that large file can stay: it lacks only some frequent deliveries of its day.
 fn recent_end(caller: Caller<'_>, settings: &Settings, log: &LogReader) -> Option<u64> {
     let size = Some(log.head().size).filter(|size| *size > SHORT_LOG_MAX)?;
-    let history = History::abridged(caller.home.path(), log)
+    let history = TenantLog::abridged(caller.home.path(), log)
         .ok()
-        .filter(History::has_frequent)?;
+        .filter(TenantLog::has_frequent)?;
     let start = settings
         .read_file_start(caller, LOG_FILE, LOG_START_LEN, TIMEOUT)
         .ok()?;

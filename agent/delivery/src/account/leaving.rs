@@ -12,8 +12,8 @@ use tlog::{
 
 use super::{Account, Binding, Leaving, Left, bucket};
 use crate::{
-    DeliveryError, History, Promise, files, format::entries::inline, history::Delivery,
-    periods::time, recap::LEAVING,
+    DeliveryError, Promise, TenantLog, files, format::entries::inline, periods::time,
+    recap::LEAVING, rules::Delivery,
 };
 
 /// First line of the statement.
@@ -107,7 +107,7 @@ impl Account<'_> {
             if let Some(left) = &leaving.left {
                 return Ok(Departure::Left(left.clone()));
             }
-            let history = History::read_from(&self.log()?, leaving.since)?;
+            let history = TenantLog::read_from(&self.log()?, leaving.since)?;
             let last = history.deliveries.iter().map(|one| (&one.plan, one));
             let last = BTreeMap::from_iter(last);
             let open = state
@@ -144,7 +144,7 @@ impl Account<'_> {
             return Ok(Vec::new());
         };
         let mut roots = Vec::new();
-        let deliveries = History::read_from(&self.log()?, leaving.since)?.deliveries;
+        let deliveries = TenantLog::read_from(&self.log()?, leaving.since)?.deliveries;
         let last = BTreeMap::from_iter(deliveries.iter().map(|one| (&one.plan, one)));
         for delivery in last.into_values() {
             let confirmation = self.confirmation(&leaving, delivery)?;

@@ -28,13 +28,13 @@ pub use self::{
     tickets::Revoked,
 };
 use crate::{
-    Contents, DeliveryError, History, Promise,
+    Contents, DeliveryError, Promise, TenantLog,
     error::random,
     files,
     format::entries::{Receipt, frequent_mark, inline},
-    history::Delivery,
     lost_erasures,
     roster::{Roster, guard},
+    rules::Delivery,
 };
 pub use crate::{
     account_state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
@@ -218,7 +218,7 @@ impl<'a> Account<'a> {
         seq.map_or(Ok(None), |seq| delivery_at(&self.log()?, seq))
     }
 
-    /// Returns the plans whose promise has passed. Unlike [`History::read`], this reads only the end of the log.
+    /// Returns the plans whose promise has passed. Unlike [`TenantLog::read`], this reads only the end of the log.
     pub fn overdue(&self) -> Result<Vec<String>, DeliveryError> {
         let mut plans = Vec::new();
         for (plan, (promise, since_ms)) in self.state()?.promises {
@@ -230,8 +230,8 @@ impl<'a> Account<'a> {
         Ok(plans)
     }
 
-    pub fn history(&self) -> Result<History, DeliveryError> {
-        History::abridged(self.home.path(), &self.log()?)
+    pub fn history(&self) -> Result<TenantLog, DeliveryError> {
+        TenantLog::abridged(self.home.path(), &self.log()?)
     }
 
     /// Offers the list of erasures of the home to the subscribers, if it has changed.

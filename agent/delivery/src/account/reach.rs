@@ -12,7 +12,7 @@ use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 
 use super::Account;
-use crate::{Contents, DeliveryError, files, history::Delivery};
+use crate::{Contents, DeliveryError, files, rules::Delivery};
 
 const FILE: &str = "reach.json";
 

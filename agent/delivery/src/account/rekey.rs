@@ -9,7 +9,7 @@ use tlog::{Event, statement::stored};
 
 use super::{Account, Subscriber, is_node, subscribers::pending};
 use crate::{
-    DeliveryError, Fingerprint, History,
+    DeliveryError, Fingerprint, TenantLog,
     format::{
         fingerprint, sign,
         wire::{Answer, KeyChange, Refusal, solve},
@@ -31,7 +31,7 @@ impl Account<'_> {
             let own = state.subscribers.iter().find(|one| one.node == node);
             let own = own.cloned().ok_or(Refusal::Unknown)?;
             // Somebody who has seen an old request could repeat it.
-            let later = History::read_from(&self.log()?, change.seen)?.subscribers;
+            let later = TenantLog::read_from(&self.log()?, change.seen)?.subscribers;
             if (later.iter()).any(|one| one.node == node && one.fingerprint != fingerprint) {
                 return Err(Refusal::Expired.into());
             }

@@ -7,7 +7,7 @@ use snapshot::clock::now_ms;
 use tlog::OwnLog;
 
 use super::{Account, Leaving, Subscriber};
-use crate::{DeliveryError, Fingerprint, History, Promise, format::fingerprint, recap::Recap};
+use crate::{DeliveryError, Fingerprint, Promise, TenantLog, format::fingerprint, recap::Recap};
 
 /// Retrieval period of a tenant whose statement was lost, in seconds.
 const RETRIEVAL_PERIOD_S: u64 = 30 * 24 * 60 * 60;
@@ -122,7 +122,7 @@ impl Account<'_> {
 }
 
 /// Returns the state in which a tenant that has left gets no delivery, and needs only a new statement.
-fn departure(history: &History) -> Leaving {
+fn departure(history: &TenantLog) -> Leaving {
     let last = BTreeMap::from_iter(history.deliveries.iter().map(|one| (&one.plan, one.seq)));
     Leaving {
         since: last.into_values().min().unwrap_or(0),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use protocol::log::entry::Action;
 
-use crate::{DeliveryError, history::Delivery};
+use crate::{DeliveryError, rules::Delivery};
 
 /// Number of deliveries to read at a time.
 const BATCH_SIZE: usize = 128;

@@ -20,7 +20,7 @@ use super::{
     upload::{Faults, Need, Upload},
 };
 use crate::{
-    DeliveryError, History, bucket, files,
+    DeliveryError, TenantLog, bucket, files,
     format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, Head, PLAIN_HEAD, SignedErasures},
     roster::guard,
     rounds::{Prover, RoundLog},
@@ -51,7 +51,11 @@ pub fn send_to_bucket(caller: Caller<'_>, tenant: &str) -> Result<(), DeliveryEr
 }
 
 /// Returns true if a holder has a delivery, and can take the other files.
-pub fn is_mirror(home: &Path, holder: &Settings, history: &History) -> Result<bool, DeliveryError> {
+pub fn is_mirror(
+    home: &Path,
+    holder: &Settings,
+    history: &TenantLog,
+) -> Result<bool, DeliveryError> {
     if !matches!(
         holder.address,
         Address::Directory(_) | Address::Bucket(_) | Address::Kubo(_)
@@ -104,7 +108,7 @@ impl Publisher {
             home,
             // The roster numbers equal names, as in `acme@2`. A reader takes only the name.
             tenant: tenant.split('@').next().unwrap_or(tenant).to_owned(),
-            history: History::abridged(home, &log)?,
+            history: TenantLog::abridged(home, &log)?,
             log,
             rounds: self.rounds.as_ref().map(RoundLog::replica),
             leaf: leaf.map(|proof| proof.encode()),

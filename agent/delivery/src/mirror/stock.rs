@@ -10,7 +10,7 @@ use store::log::{BUNDLE_WIDTH, LogReader};
 
 use super::upload::Need;
 use crate::{
-    DeliveryError, History, files,
+    DeliveryError, TenantLog, files,
     format::{
         mirror::{Head, Item, VERSION, full_tile},
         round::Part,
@@ -22,7 +22,7 @@ pub(super) struct Stock<'a> {
     pub(super) home: &'a Path,
     pub(super) tenant: String,
     pub(super) log: LogReader,
-    pub(super) history: History,
+    pub(super) history: TenantLog,
     pub(super) rounds: Option<Replica>,
     pub(super) leaf: Option<Vec<u8>>,
 }

@@ -15,7 +15,7 @@ use protocol::block::sha256;
 use serde::{Deserialize, Serialize};
 use store::private_file;
 
-use crate::{DeliveryError, History, files, format::mirror::FILE_SIZE_MAX};
+use crate::{DeliveryError, TenantLog, files, format::mirror::FILE_SIZE_MAX};
 
 /// Number of tiles from which on an update reads back only a sample of them.
 const SAMPLED_TILES_MIN: usize = 16;
@@ -43,7 +43,7 @@ pub struct Faults {
 
 /// Returns true unless a holder is known to have got the newest erasures.
 #[must_use]
-pub fn lacks_erasures(home: &Path, holder: &Settings, history: &History) -> bool {
+pub fn lacks_erasures(home: &Path, holder: &Settings, history: &TenantLog) -> bool {
     history.erasures.is_some()
         && Sent::read(&path(home, holder)).erasures != newest_erasures(history)
 }
@@ -151,7 +151,7 @@ impl Upload {
     pub(super) fn finish(
         mut self,
         changing: [(&str, Vec<u8>); 2],
-        history: &History,
+        history: &TenantLog,
         is_obsolete: impl Fn(&str) -> bool,
     ) -> Result<Faults, DeliveryError> {
         for (name, _) in &changing {
@@ -229,7 +229,7 @@ fn path(home: &Path, holder: &Settings) -> PathBuf {
     home.join("mirrors").join(holder.name.as_str())
 }
 
-fn newest_erasures(history: &History) -> Option<String> {
+fn newest_erasures(history: &TenantLog) -> Option<String> {
     history.erasures.map(|(_, digest)| digest.to_string())
 }
 

@@ -15,9 +15,9 @@ use serde::Serialize;
 
 pub use self::dating::{Dating, Doubt};
 use crate::{
-    Fingerprint, History, Promise,
-    history::{Delivery, Promised},
+    Fingerprint, Promise, TenantLog,
     misdated::{CLOCK_SKEW_MS, LATER_MAX, Neighbours},
+    rules::{Delivery, Promised},
 };
 
 /// Maximum number of missing periods in a row that get a line each.
@@ -135,7 +135,7 @@ struct Running {
 }
 
 struct Timeline<'a> {
-    history: &'a History,
+    history: &'a TenantLog,
     plan: &'a str,
     horizon: Horizon,
     dating: &'a dyn Fn(u64) -> Dating,
@@ -146,13 +146,17 @@ struct Timeline<'a> {
 }
 
 #[must_use]
-pub fn judge(history: &History, horizon: Horizon) -> Report {
+pub fn judge(history: &TenantLog, horizon: Horizon) -> Report {
     judge_dated(history, horizon, &|_| Dating::default())
 }
 
 /// Judges with outside evidence, which `dating` returns for the index of an entry.
 #[must_use]
-pub fn judge_dated(history: &History, horizon: Horizon, dating: &dyn Fn(u64) -> Dating) -> Report {
+pub fn judge_dated(
+    history: &TenantLog,
+    horizon: Horizon,
+    dating: &dyn Fn(u64) -> Dating,
+) -> Report {
     let promised = history.promises.iter().map(|one| &one.plan);
     let plans = promised.chain(history.deliveries.iter().map(|one| &one.plan));
     let mut report = Report::default();

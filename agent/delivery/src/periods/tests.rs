@@ -4,8 +4,8 @@ use crate::format::entries::Receipt;
 const HOUR: u64 = 60 * 60 * 1000;
 
 /// Returns a history with a nightly promise at hour 0. An event is an hour, with a delivery or with a new promise in hours.
-fn history(events: &[(f64, Option<u64>)]) -> History {
-    let mut history = History::default();
+fn history(events: &[(f64, Option<u64>)]) -> TenantLog {
+    let mut history = TenantLog::default();
     for (seq, &(hour, hours)) in (0..).zip([&(0.0, Some(26))].into_iter().chain(events)) {
         let (time_ms, plan) = ((hour * HOUR as f64) as u64, "nightly".to_owned());
         let Some(hours) = hours else {
@@ -37,7 +37,7 @@ fn history(events: &[(f64, Option<u64>)]) -> History {
     history
 }
 
-fn periods(history: &History, until_hour: u64) -> Vec<Period> {
+fn periods(history: &TenantLog, until_hour: u64) -> Vec<Period> {
     let horizon = Horizon {
         complete_ms: until_hour * HOUR,
         witnessed_ms: None,

@@ -15,7 +15,7 @@ use super::{
     removal,
     restore::Restore,
 };
-use crate::{DeliveryError, History, files, pause::own_log};
+use crate::{DeliveryError, TenantLog, files, pause::own_log};
 
 /// Pauses each home that does not know its newest copy in one of these directories or buckets, or was removed according to one.
 pub fn ask_holders(
@@ -67,11 +67,11 @@ fn is_ahead(caller: Caller<'_>, holder: &Settings) -> Result<bool, DeliveryError
     if knows_newest(&listed, is_recorded) {
         return Ok(false);
     }
-    let History {
+    let TenantLog {
         deliveries,
         resumed,
         ..
-    } = History::abridged(home, &own_log(home)?)?;
+    } = TenantLog::abridged(home, &own_log(home)?)?;
     // After a confirmed restore, a lost delivery stays the newest one until the next copy.
     let is_confirmed = resumed.is_some_and(|resumed| {
         let mut later = deliveries.iter().filter(|one| one.seq >= resumed);

@@ -10,7 +10,7 @@ use tlog::{
 
 use super::{is_stopped, restore::Restore};
 use crate::{
-    DeliveryError, History,
+    DeliveryError, TenantLog,
     format::wire::{Answer, Offer, Refusal},
     pause::{Overruled, Pause, own_log},
     rounds::returning,
@@ -63,7 +63,7 @@ impl Sender<'_> {
     }
 
     fn has_subscribed(&self) -> Result<bool, DeliveryError> {
-        let history = History::abridged(self.home, &own_log(self.home)?)?;
+        let history = TenantLog::abridged(self.home, &own_log(self.home)?)?;
         Ok(history.subscribers.iter().any(|one| one.node == self.node))
     }
 

@@ -12,11 +12,11 @@ use super::{
     sql::{self, Row, Sql, parsed},
 };
 use crate::{
-    History, Promise,
+    Promise, TenantLog,
     format::{entries::Receipt, round::Freshness},
-    history::{Delivery, Promised, Subscribed},
     homes,
     periods::{self, Horizon, Period},
+    rules::{Delivery, Promised, Subscribed},
 };
 
 impl Roster {
@@ -260,8 +260,8 @@ fn promise(row: &Row<'_>, first: usize) -> ::sql::Result<Option<Promise>> {
 }
 
 /// Returns as much of a history as its periods need: no sessions, and no signatures.
-fn history(sql: Sql<'_>, name: &str) -> ::sql::Result<History> {
-    let mut history = History::default();
+fn history(sql: Sql<'_>, name: &str) -> ::sql::Result<TenantLog> {
+    let mut history = TenantLog::default();
     for Subscriber {
         node, fingerprint, ..
     } in subscribers(sql, name)?

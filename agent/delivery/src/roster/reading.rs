@@ -26,8 +26,8 @@ use crate::{
     account_state::State,
     files, forgetting,
     format::entries::Receipt,
-    history::{Delivery, Promised},
     homes,
+    rules::{Delivery, Promised},
 };
 
 /// Number of the newest receipts that one reading verifies.

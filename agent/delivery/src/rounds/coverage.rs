@@ -11,7 +11,7 @@ use system::files::FileExt;
 use tlog::WitnessedTimes;
 
 use super::reading;
-use crate::{DeliveryError, History, files, replica::Replica};
+use crate::{DeliveryError, TenantLog, files, replica::Replica};
 
 /// A record has the index of a round, and the number of entries that its leaf covers.
 const RECORD_LEN: u64 = 16;
@@ -25,7 +25,7 @@ impl Coverage {
     pub fn read(
         home: &Path,
         log: &LogReader,
-        history: &History,
+        history: &TenantLog,
         policy: &Policy,
     ) -> Result<Self, DeliveryError> {
         let mut steps = Vec::new();

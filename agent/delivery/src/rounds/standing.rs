@@ -12,7 +12,7 @@ use tlog::now_ms;
 
 use super::{Replica, claims, coverage, reading};
 use crate::{
-    DeliveryError, History,
+    DeliveryError, TenantLog,
     client::{Client, unexpected},
     follow,
     format::{
@@ -54,7 +54,7 @@ struct Check<'a> {
     home: &'a Path,
     subscription: &'a Subscription,
     client: &'a Client,
-    history: &'a History,
+    history: &'a TenantLog,
     replica: Replica,
     standing: Standing,
     notices: Vec<Notice>,
@@ -66,7 +66,7 @@ pub fn check(
     subscription: &mut Subscription,
     client: &Client,
     log: &LogReader,
-    history: &History,
+    history: &TenantLog,
 ) -> Result<Vec<Notice>, DeliveryError> {
     let Some(key) = history.rounds.last() else {
         return Ok(Vec::new());
@@ -188,7 +188,7 @@ impl Check<'_> {
 
     /// Reports a receipt of a stranger. Auditors see no signers, and would count it.
     fn check_receipts(&mut self) {
-        let History {
+        let TenantLog {
             deliveries,
             subscribers,
             ..

@@ -24,7 +24,7 @@ use snapshot::{
 use store::{Store, Table};
 
 use super::format::{Digest, decode, encode, hash};
-use crate::{DeliveryError, History, files, pause::own_log, rollback};
+use crate::{DeliveryError, TenantLog, files, pause::own_log, rollback};
 
 pub(super) const FILE: &str = "remote";
 /// The other tables describe blocks, with keyed hashes of their plaintext.
@@ -135,7 +135,7 @@ pub fn fetch_from(
 
 /// Returns true if the newest delivery of the same plan as `root` is a later one, and is not remote.
 pub(crate) fn is_superseded(home: &Path, root: &Cid) -> Result<bool, DeliveryError> {
-    let deliveries = History::read(&own_log(home)?)?.deliveries;
+    let deliveries = TenantLog::read(&own_log(home)?)?.deliveries;
     let plan = deliveries
         .iter()
         .find(|one| one.root == *root)

@@ -7,13 +7,13 @@ use snapshot::catalog;
 use store::{Store, log::LogReader};
 
 use super::Subscription;
-use crate::{DeliveryError, History, files, history::Delivery};
+use crate::{DeliveryError, TenantLog, files, rules::Delivery};
 
 impl Subscription {
-    /// Returns the [abridged](History::abridged) history in the copy of the log, which is empty before the first answer.
-    pub fn history(&self, home: &Path) -> Result<History, DeliveryError> {
+    /// Returns the [abridged](TenantLog::abridged) history in the copy of the log, which is empty before the first answer.
+    pub fn history(&self, home: &Path) -> Result<TenantLog, DeliveryError> {
         let log = LogReader::open(&self.log_directory(home))?;
-        log.map_or(Ok(History::default()), |log| Ok(self.skim(home, &log)?.0))
+        log.map_or(Ok(TenantLog::default()), |log| Ok(self.skim(home, &log)?.0))
     }
 
     /// Abridges the history, with the origin as its scope. The caller holds the lock of the subscriptions.
@@ -34,10 +34,10 @@ impl Subscription {
         &self,
         home: &Path,
         log: &LogReader,
-    ) -> Result<(History, bool), DeliveryError> {
+    ) -> Result<(TenantLog, bool), DeliveryError> {
         let is_named = self.names();
         // The list of tables comes and goes with its delivery, and needs no lock of the store.
-        History::skim(home, log, |one| {
+        TenantLog::skim(home, log, |one| {
             is_named(one)
                 || (one.seq >= self.handled && !one.is_thinned)
                 || files::kept_path(home, &one.contents).exists()

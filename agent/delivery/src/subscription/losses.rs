@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Subscription, kept_contents};
 use crate::{
-    Contents, DeliveryError, History, Table, files,
+    Contents, DeliveryError, Table, TenantLog, files,
     format::contents::{Loss, Shrinkage},
-    history::Delivery,
+    rules::Delivery,
 };
 
 /// Number of deliveries after a gap whose sizes a home remembers. They can show a loss of files.
@@ -57,7 +57,7 @@ impl Subscription {
     #[must_use]
     pub fn good_before<'a>(
         &self,
-        history: &'a History,
+        history: &'a TenantLog,
         delivery: &Delivery,
     ) -> Option<&'a Delivery> {
         let seq = (self.good.get(&delivery.plan)).filter(|seq| **seq < delivery.seq)?;
@@ -68,7 +68,7 @@ impl Subscription {
     pub fn arrived_after<'a>(
         &self,
         home: &Path,
-        history: &'a History,
+        history: &'a TenantLog,
         delivery: &Delivery,
     ) -> Result<Option<&'a Delivery>, DeliveryError> {
         let all = &history.deliveries;
@@ -89,7 +89,7 @@ impl Subscription {
     pub fn before<'a>(
         &self,
         home: &Path,
-        history: &'a History,
+        history: &'a TenantLog,
         delivery: &Delivery,
     ) -> Option<&'a Delivery> {
         let all = &history.deliveries;
@@ -107,7 +107,7 @@ impl Subscription {
 
     /// Returns the first deliveries of its plan that have arrived after each gap, and after those for an earlier key.
     #[must_use]
-    pub fn after_gaps<'a>(&self, home: &Path, history: &'a History) -> Vec<&'a Delivery> {
+    pub fn after_gaps<'a>(&self, home: &Path, history: &'a TenantLog) -> Vec<&'a Delivery> {
         let mut wanted = HashMap::new();
         let mut found = Vec::new();
         for one in &history.deliveries {
@@ -131,7 +131,7 @@ impl Subscription {
 
     /// Returns the last delivery of its plan that has arrived before each gap. A missed delivery can come at any time, and show a loss.
     #[must_use]
-    pub fn before_gaps<'a>(&self, home: &Path, history: &'a History) -> Vec<&'a Delivery> {
+    pub fn before_gaps<'a>(&self, home: &Path, history: &'a TenantLog) -> Vec<&'a Delivery> {
         let mut since_gap = HashMap::<_, Vec<_>>::new();
         let mut found = Vec::new();
         for one in &history.deliveries {
@@ -149,7 +149,7 @@ impl Subscription {
     pub fn shrinkage(
         &self,
         home: &Path,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
     ) -> Result<Shrinkage, DeliveryError> {
         let Some(good) = self.good_before(history, delivery) else {
@@ -162,7 +162,7 @@ impl Subscription {
     pub fn spare_between(
         &mut self,
         home: &Path,
-        history: &History,
+        history: &TenantLog,
         earlier: &Delivery,
         later: &Delivery,
     ) -> Result<(), DeliveryError> {
@@ -212,7 +212,7 @@ impl Subscription {
     pub fn spare_late(
         &mut self,
         home: &Path,
-        history: &History,
+        history: &TenantLog,
         earlier: &Delivery,
         later: &Delivery,
     ) -> Result<Vec<Loss>, DeliveryError> {
@@ -289,7 +289,7 @@ impl Subscription {
     /// delivery until the table has filled again.
     pub fn set_good(
         &mut self,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
         contents: &Contents,
         routine: &[Loss],
@@ -364,7 +364,7 @@ fn compare(home: &Path, later: &Delivery, earlier: &Delivery) -> Result<Shrinkag
 /// Returns true if a spared delivery is older than `end`, and each up to that is known to have kept the rows of its table.
 fn lasts_until(
     home: &Path,
-    history: &History,
+    history: &TenantLog,
     spared: &Spared,
     end: &Delivery,
 ) -> Result<bool, DeliveryError> {

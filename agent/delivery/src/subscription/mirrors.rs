@@ -10,7 +10,7 @@ use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
 
 use super::Subscription;
-use crate::{Fingerprint, history::Delivery};
+use crate::{Fingerprint, rules::Delivery};
 
 /// Names of the sources of a delivery, with their sizes in bytes.
 pub type Sizes = Vec<(String, u64)>;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use cid::Cid;
-use delivery::{Contents, History, OrphanCheck, Table, subscription::kept_contents};
+use delivery::{Contents, OrphanCheck, Table, TenantLog, subscription::kept_contents};
 use protocol::manifest::OmissionKind;
 use snapshot::catalog;
 
@@ -16,7 +16,7 @@ impl Options {
     pub(crate) fn spare_ownerless(
         &mut self,
         session: &Session,
-        history: &History,
+        history: &TenantLog,
     ) -> Result<(), Error> {
         let home = session.home()?;
         let listed = catalog::listed(&session.open_store_to_read("forget")?)?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use cid::Cid;
 use delivery::{
-    History,
+    TenantLog,
     live_copy::LiveCopies,
     subscription::{self, Spared, Subscription},
 };
@@ -16,7 +16,7 @@ use crate::{Error, Session, text::Printable};
 pub(crate) fn spared(
     home: &Path,
     subscription: &Subscription,
-    history: &History,
+    history: &TenantLog,
     listed: &[ListedSnapshot],
 ) -> Result<Vec<(Cid, String)>, Error> {
     let mut all = Vec::new();
@@ -40,7 +40,7 @@ pub(crate) fn spared(
 }
 
 /// Returns the last good delivery before a spared one, if the tenant has forgotten that by name.
-pub(crate) fn heir(spared: &Spared, history: &History, listed: &[ListedSnapshot]) -> Option<Cid> {
+pub(crate) fn heir(spared: &Spared, history: &TenantLog, listed: &[ListedSnapshot]) -> Option<Cid> {
     let root: Cid = spared.root.parse().ok()?;
     if listed.iter().any(|one| one.root == root) {
         return None;

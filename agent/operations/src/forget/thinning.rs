@@ -10,7 +10,7 @@ use std::{
 
 use cid::Cid;
 use delivery::{
-    Contents, History, Table, history::Delivery, periods::time, subscription::kept_contents,
+    Contents, Table, TenantLog, periods::time, rules::Delivery, subscription::kept_contents,
 };
 use holders::copies::{Records, Settings};
 use snapshot::{
@@ -48,7 +48,7 @@ type Placed<'a> = (&'a Delivery, usize);
 
 impl Thinning {
     /// Takes the deliveries of one plan, or of all. Returns `None` if none is frequent.
-    pub(crate) fn of(history: &History, plan: Option<&str>) -> Option<Self> {
+    pub(crate) fn of(history: &TenantLog, plan: Option<&str>) -> Option<Self> {
         let own = history
             .deliveries
             .iter()
@@ -59,7 +59,7 @@ impl Thinning {
     }
 
     /// Returns true if enough has happened since the rules of a scope were last applied.
-    pub(crate) fn is_due(&self, history: &History, scope: &str, rules: &RuleOptions) -> bool {
+    pub(crate) fn is_due(&self, history: &TenantLog, scope: &str, rules: &RuleOptions) -> bool {
         let applied = history.thinned.get(scope).copied().unwrap_or(0);
         let (old, new) = self
             .0

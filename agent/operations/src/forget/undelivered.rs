@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use cid::Cid;
-use delivery::history::Delivery;
+use delivery::rules::Delivery;
 use jiff::{Timestamp, tz::TimeZone};
 use snapshot::{
     catalog::ListedSnapshot,

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use cid::Cid;
 use connectors::{PLANNER, live::Stamp};
 use delivery::{
-    History,
-    history::Delivery,
+    TenantLog,
     live_copy::{LiveCopy, Position, Version, erasures_digest},
     periods::time,
+    rules::Delivery,
     subscription::Subscription,
 };
 use snapshot::{
@@ -32,7 +32,7 @@ pub(super) struct Deliveries<'a> {
     pub(super) session: &'a Session,
     pub(super) home: &'a Home,
     pub(super) subscription: &'a Subscription,
-    pub(super) history: History,
+    pub(super) history: TenantLog,
     /// Digest from before any list is applied, so that an erasure in between leaves the copies behind.
     pub(super) erasures: String,
 }

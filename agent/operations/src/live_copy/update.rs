@@ -4,9 +4,9 @@ use std::io;
 
 use connectors::live::Stamp;
 use delivery::{
-    history::Delivery,
     live_copy::{LiveCopies, Lock, Position, erasures_count, health},
     periods::time,
+    rules::Delivery,
     subscription::{Problem, Subscription},
 };
 use snapshot::{clock::now_ms, disk::parents::CreatedParents, home::Home};

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use delivery::{
-    Contents, DeliveryError, History,
+    Contents, DeliveryError, TenantLog,
     fetch::{self, Fetched},
     follow,
     format::wire::Refusal,
-    history::Delivery,
+    rules::Delivery,
 };
 use snapshot::catalog::{self, circumstances, delivered};
 use store::Store;
@@ -29,7 +29,7 @@ impl Receiver<'_, '_> {
     /// Fetches the newest delivery of each plan, if it is frequent and others wait before it.
     pub(super) fn receive_newest(
         &mut self,
-        history: &History,
+        history: &TenantLog,
         wanted: &[&Delivery],
     ) -> Result<Ahead, Error> {
         let mut ahead = Ahead::default();
@@ -66,7 +66,7 @@ impl Receiver<'_, '_> {
     pub(super) fn accept_earlier(
         &mut self,
         store: &Store,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
         good: &Delivery,
     ) -> Result<bool, Error> {
@@ -109,7 +109,7 @@ impl Receiver<'_, '_> {
 
     fn spare_tables(
         &mut self,
-        history: &History,
+        history: &TenantLog,
         passed: &Delivery,
         good: &Delivery,
     ) -> Result<(), Error> {
@@ -127,7 +127,7 @@ impl Receiver<'_, '_> {
     /// Returns true if the server has made a frequent delivery since the node last asked for the log.
     pub(super) fn is_overtaken(&self) -> Result<bool, DeliveryError> {
         let home = self.home.path();
-        let newest = |history: History| {
+        let newest = |history: TenantLog| {
             history
                 .deliveries
                 .iter()

@@ -2,9 +2,9 @@
 
 use cid::Cid;
 use delivery::{
-    Contents, History,
+    Contents, TenantLog,
     format::contents::{Loss, Shrinkage},
-    history::Delivery,
+    rules::Delivery,
 };
 use protocol::manifest::{Manifest, SourceWarning, WarningKind};
 use snapshot::catalog;
@@ -18,7 +18,7 @@ impl Receiver<'_, '_> {
     pub(super) fn compare(
         &mut self,
         store: Store,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
         contents: &Contents,
     ) -> Result<bool, Error> {
@@ -121,7 +121,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Returns the first delivery that the home could not open when it came, and can now, as after an upgrade.
-    pub(super) fn first_opened_since(&self, history: &History) -> Result<Option<u64>, Error> {
+    pub(super) fn first_opened_since(&self, history: &TenantLog) -> Result<Option<u64>, Error> {
         let subscription = &*self.subscription;
         let waits = |one: &&Delivery| {
             let newest = subscription.received.get(&one.plan);

@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, iter, mem};
 
 use delivery::{
-    Contents, History,
+    Contents, TenantLog,
     format::contents::Shrinkage,
-    history::Delivery,
+    rules::Delivery,
     subscription::{Sizes, Spared, kept_contents},
 };
 use snapshot::catalog::{self, ListedSnapshot, circumstances};
@@ -29,7 +29,7 @@ struct Known<'a> {
 /// The deliveries of a subscription, and the snapshots that the home has.
 struct Series<'a> {
     store: &'a Store,
-    history: &'a History,
+    history: &'a TenantLog,
     listed: Vec<ListedSnapshot>,
 }
 
@@ -42,7 +42,7 @@ struct Finding {
 }
 
 impl<'a> Series<'a> {
-    fn read(store: &'a Store, history: &'a History) -> Result<Self, Error> {
+    fn read(store: &'a Store, history: &'a TenantLog) -> Result<Self, Error> {
         Ok(Self {
             store,
             history,
@@ -59,7 +59,7 @@ impl Finding {
 
 impl Receiver<'_, '_> {
     /// Keeps the sizes of the deliveries after a gap, because the rules can forget them before the gap is filled.
-    pub(super) fn remember_sizes(&mut self, history: &History) -> Result<(), Error> {
+    pub(super) fn remember_sizes(&mut self, history: &TenantLog) -> Result<(), Error> {
         let after_gaps = self.subscription.after_gaps(self.home.path(), history);
         let kept = &mut self.subscription.mirrors.sizes_after_gaps;
         kept.retain(|seq, _| after_gaps.iter().any(|one| one.seq == *seq));
@@ -77,7 +77,7 @@ impl Receiver<'_, '_> {
     pub(super) fn spare_second_loss(
         &mut self,
         store: &Store,
-        history: &History,
+        history: &TenantLog,
         earlier: &Delivery,
         later: &Delivery,
     ) -> Result<(), Error> {
@@ -97,7 +97,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Spares the last delivery before each loss around a late one, and warns of the losses that are new.
-    pub(super) fn fit_in(&mut self, history: &History, late: &Delivery) -> Result<(), Error> {
+    pub(super) fn fit_in(&mut self, history: &TenantLog, late: &Delivery) -> Result<(), Error> {
         let store = self.session.open_store_to_write("sync")?;
         let series = &Series::read(&store, history)?;
         let mut reported = self.subscription.spared.clone();

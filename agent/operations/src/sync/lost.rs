@@ -1,19 +1,19 @@
 //! A newest delivery whose entry has come back to a restored server, but not its data.
 
-use delivery::{DeliveryError, History, format::wire::Refusal, history::Delivery};
+use delivery::{DeliveryError, TenantLog, format::wire::Refusal, rules::Delivery};
 
 use super::receive::Receiver;
 use crate::{Error, text::Printable};
 
 impl Receiver<'_, '_> {
     /// Returns true if the server declares a restore that can have lost a delivery.
-    pub(super) fn may_be_lost(&self, history: &History, delivery: &Delivery) -> bool {
+    pub(super) fn may_be_lost(&self, history: &TenantLog, delivery: &Delivery) -> bool {
         self.client.is_at_server()
             && (history.resumed > Some(delivery.seq) || self.subscription.standing.is_held)
     }
 
     /// Returns true if a delivery that the server is asked for is the newest of a plan with a promise.
-    pub(super) fn is_irreplaceable(&self, history: &History, delivery: &Delivery) -> bool {
+    pub(super) fn is_irreplaceable(&self, history: &TenantLog, delivery: &Delivery) -> bool {
         let newest = (history.deliveries.iter()).rfind(|one| one.plan == delivery.plan);
         let promised = (history.promises.iter()).rfind(|one| one.plan == delivery.plan);
         self.client.is_at_server()

@@ -1,6 +1,6 @@
 //! Tells the tenant of other subscribers, and of promises that became weaker.
 
-use delivery::{History, account::is_node, subscription::Subscription};
+use delivery::{TenantLog, account::is_node, subscription::Subscription};
 
 use crate::{Error, Session, text::Printable};
 
@@ -8,7 +8,7 @@ use crate::{Error, Session, text::Printable};
 pub(super) fn warn_of_subscribers(
     session: &Session,
     subscription: &Subscription,
-    history: &History,
+    history: &TenantLog,
     own: &str,
 ) -> Result<(), Error> {
     let Subscription {
@@ -49,7 +49,7 @@ pub(super) fn warn_of_subscribers(
 /// `handled` is the number of entries that the tenant knows.
 pub(super) fn warn_of_promises(
     session: &Session,
-    history: &History,
+    history: &TenantLog,
     handled: u64,
 ) -> Result<(), Error> {
     for (at, new) in history.promises.iter().enumerate() {

@@ -1,6 +1,6 @@
 //! Tells a subscriber what a new delivery lacks.
 
-use delivery::{History, history::Delivery, subscription::kept_contents};
+use delivery::{TenantLog, rules::Delivery, subscription::kept_contents};
 use protocol::manifest::{Omission, OmissionKind};
 use store::Store;
 
@@ -14,7 +14,7 @@ impl Receiver<'_, '_> {
     pub(super) fn report_omissions(
         &self,
         store: &Store,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
     ) -> Result<bool, Error> {
         let all = self.omissions(store, delivery)?;

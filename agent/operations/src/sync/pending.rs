@@ -1,12 +1,12 @@
 //! Erasures and receipts, which a mirror can lack or cannot take.
 
 use delivery::{
-    DeliveryError, History, MirrorError, fetch,
+    DeliveryError, MirrorError, TenantLog, fetch,
     format::{
         entries::Receipt,
         wire::{Ask, Refusal},
     },
-    history::Delivery,
+    rules::Delivery,
 };
 
 use super::{Event, receive::Receiver};
@@ -14,7 +14,7 @@ use crate::Error;
 
 impl Receiver<'_, '_> {
     /// Applies a new list of erasures, and keeps it for the other nodes of the tenant.
-    pub(super) fn receive_erasures(&mut self, history: &History) -> Result<(), Error> {
+    pub(super) fn receive_erasures(&mut self, history: &TenantLog) -> Result<(), Error> {
         let Some((seq, digest)) = history.erasures else {
             return Ok(());
         };
@@ -93,7 +93,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Sends the receipts that the server has not taken yet. A failure delays no new delivery.
-    pub(super) fn send_kept_receipts(&mut self, history: &History) {
+    pub(super) fn send_kept_receipts(&mut self, history: &TenantLog) {
         while let Some(&(seq, time_ms)) = self.subscription.mirrors.receipts.first() {
             if let Some(delivery) = history.deliveries.iter().find(|one| one.seq == seq)
                 && let Err(error) = self.send_receipt(delivery, time_ms)

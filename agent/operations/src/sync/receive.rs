@@ -4,13 +4,13 @@
 
 use cid::Cid;
 use delivery::{
-    Contents, DeliveryError, History, MirrorError,
+    Contents, DeliveryError, MirrorError, TenantLog,
     client::Client,
     fetch::{self, Fetched},
     follow,
     format::wire::Refusal,
-    history::Delivery,
     periods::time,
+    rules::Delivery,
     subscription::{self, Subscription},
 };
 use protocol::log::entry::Action;
@@ -91,7 +91,7 @@ impl Receiver<'_, '_> {
         self.handle(log.head().size, &history).and(checked)
     }
 
-    fn handle(&mut self, size: u64, history: &History) -> Result<(), Error> {
+    fn handle(&mut self, size: u64, history: &TenantLog) -> Result<(), Error> {
         let home = self.home.path();
         let tenant = &self.subscription.tenant.clone();
         let handled = self.subscription.handled;
@@ -160,7 +160,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
-    fn receive_all(&mut self, history: &History, from: u64) -> Result<usize, Error> {
+    fn receive_all(&mut self, history: &TenantLog, from: u64) -> Result<usize, Error> {
         let missed = self.subscription.mirrors.missed.clone();
         let wanted = self.choose(history, from);
         let ahead = self.receive_newest(history, &wanted)?;
@@ -290,7 +290,7 @@ impl Receiver<'_, '_> {
     pub(super) fn accept(
         &mut self,
         store: Store,
-        history: &History,
+        history: &TenantLog,
         delivery: &Delivery,
         contents: &Contents,
     ) -> Result<bool, Error> {
@@ -357,7 +357,7 @@ impl Receiver<'_, '_> {
         Some(delivery.seq) <= self.subscription.mirrors.last_for_earlier_key
     }
 
-    fn learn_addresses(&mut self, history: &History) {
+    fn learn_addresses(&mut self, history: &TenantLog) {
         let Subscription {
             tenant,
             addresses,

@@ -1,7 +1,7 @@
 //! Tells a repair from new data: a delivery that is spared for a loss may go only if another one is known to have what it has.
 
 use cid::Cid;
-use delivery::{Contents, history::Delivery, subscription::Spared};
+use delivery::{Contents, rules::Delivery, subscription::Spared};
 use snapshot::catalog;
 use store::Store;
 

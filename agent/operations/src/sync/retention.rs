@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use delivery::{History, subscription::Subscription};
+use delivery::{TenantLog, subscription::Subscription};
 use snapshot::{catalog, home::Home};
 
 use super::{Event, OnEvent};
@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Returns true if [`forget()`] has work. Frequent deliveries wait until there are several.
-pub(super) fn is_due(subscription: &Subscription, history: &History) -> Result<bool, Error> {
+pub(super) fn is_due(subscription: &Subscription, history: &TenantLog) -> Result<bool, Error> {
     let Some(thinning) = Thinning::of(history, None) else {
         return Ok(!subscription.keep.is_empty());
     };
@@ -26,7 +26,7 @@ pub(super) fn forget(
     session: &Session,
     home: &Home,
     subscription: &Subscription,
-    history: &History,
+    history: &TenantLog,
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     // Deliveries for other keys must not replace those that the tenant can open.

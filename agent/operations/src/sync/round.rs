@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use delivery::{
-    DeliveryError, History, mirror,
+    DeliveryError, TenantLog, mirror,
     rounds::standing::{self, Notice},
     subscription::Subscription,
 };
@@ -13,7 +13,11 @@ use super::receive::Receiver;
 use crate::{Error, ErrorCode, text::Printable};
 
 impl Receiver<'_, '_> {
-    pub(super) fn check_round(&mut self, log: &LogReader, history: &History) -> Result<(), Error> {
+    pub(super) fn check_round(
+        &mut self,
+        log: &LogReader,
+        history: &TenantLog,
+    ) -> Result<(), Error> {
         let home = self.home.path();
         for notice in standing::check(home, self.subscription, self.client, log, history)? {
             match notice {

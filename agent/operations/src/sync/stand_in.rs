@@ -4,14 +4,14 @@ use std::{cmp::Ordering, mem, path::Path, rc::Rc};
 
 use cid::Cid;
 use delivery::{
-    Contents, DeliveryError, History,
+    Contents, DeliveryError, TenantLog,
     client::Client,
     fetch::{self, Fetched},
     follow,
     format::wire::{Answer, Ask, Refusal},
-    history::Delivery,
     mirror,
     rounds::standing,
+    rules::Delivery,
     subscription::Mirror,
 };
 use snapshot::keys::Identities;
@@ -94,7 +94,7 @@ impl Receiver<'_, '_> {
     pub(super) fn ask_stand_ins(
         &self,
         stand_ins: &mut StandIns,
-        history: &History,
+        history: &TenantLog,
         store: &Store,
         delivery: &Delivery,
         cause: &DeliveryError,

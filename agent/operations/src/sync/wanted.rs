@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, HashSet};
 
 use delivery::{
-    History,
+    TenantLog,
     format::wire::{Answer, Ask},
-    history::Delivery,
+    rules::Delivery,
 };
 
 use super::receive::Receiver;
 
 impl Receiver<'_, '_> {
     /// Returns the deliveries from an index on and the missed ones, and gives up those that a later one has replaced.
-    pub(super) fn choose<'h>(&mut self, history: &'h History, from: u64) -> Vec<&'h Delivery> {
+    pub(super) fn choose<'h>(&mut self, history: &'h TenantLog, from: u64) -> Vec<&'h Delivery> {
         let mirrors = &mut self.subscription.mirrors;
         let mut wanted = Vec::new();
         for one in &history.deliveries {
@@ -48,7 +48,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Returns true for an older delivery that was missed before, unless it is time to ask the stand-ins again.
-    pub(super) fn may_wait(&self, history: &History, delivery: &Delivery) -> bool {
+    pub(super) fn may_wait(&self, history: &TenantLog, delivery: &Delivery) -> bool {
         let newest = self.subscription.received.get(&delivery.plan);
         self.subscription.mirrors.missed.contains(&delivery.seq)
             && newest.is_some_and(|newest| newest.seq > delivery.seq)

@@ -168,7 +168,7 @@ async fn list_deliveries(
             };
             let history = match tenant.account.id {
                 Some(_) => with_account(service, None, &tenant, |account| account.history())?,
-                None => delivery::History::default(),
+                None => delivery::TenantLog::default(),
             };
             let periods = periods::judge(&history, horizon).periods;
             let mut all = Vec::from_iter(periods.into_iter().map(Period::from));

@@ -9,7 +9,7 @@ use std::{
 
 use delivery::{
     bucket::{DEPARTURE_FILE, ERASURES_FILE, LOG_FILE},
-    history::Delivery,
+    rules::Delivery,
 };
 use serde::{Deserialize, Serialize};
 use system::files::FileExt;

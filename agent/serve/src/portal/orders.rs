@@ -1,6 +1,6 @@
 //! Deliveries that a tenant asks for. Each reads the shared database, so they are rare, and few wait at once.
 
-use delivery::History;
+use delivery::TenantLog;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -41,7 +41,7 @@ pub(super) fn recent(tables: Tables<'_>, tenant: &Tenant) -> Result<Vec<Job>> {
 }
 
 impl Orders {
-    pub(super) fn of(jobs: &[Job], tenant: &Tenant, history: &History) -> Self {
+    pub(super) fn of(jobs: &[Job], tenant: &Tenant, history: &TenantLog) -> Self {
         let running = jobs.iter().any(|job| job.finished.is_none());
         let failed = !running && jobs.iter().any(|job| job.state != JobState::Done);
         // A new key opens no earlier delivery, so its holder need not wait. Keys are few, and each needs a consent.

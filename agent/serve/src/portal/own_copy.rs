@@ -2,9 +2,9 @@
 
 use delivery::{
     format::round::Freshness,
-    history::Delivery,
     periods::Period,
     roster::{Cause, PlanRecord, Roster},
+    rules::Delivery,
 };
 use snapshot::home::Home;
 

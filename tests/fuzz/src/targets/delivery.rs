@@ -2,7 +2,7 @@
 
 use cid::{Cid, multihash::Multihash};
 use delivery::{
-    Address, Contents, Fingerprint, History, Promise, Ticket,
+    Address, Contents, Fingerprint, TenantLog, Promise, Ticket,
     format::{
         announcement,
         entries::Receipt,
@@ -10,7 +10,7 @@ use delivery::{
         round::{self, WitnessList},
         wire::{Answer, Request},
     },
-    history::Promised,
+    rules::Promised,
     live_copy::inventory::Inventory,
     periods::{self, Horizon},
 };
@@ -81,7 +81,7 @@ fn judge_entry(bytes: &[u8]) {
     assert_eq!(Receipt::verify(node, &subjects), None);
     let announced = announcement::subjects(&announcement::parse(&subjects));
     assert!(announced.len() <= protocol::log::entry::SUBJECTS_MAX);
-    let mut history = History::default();
+    let mut history = TenantLog::default();
     let promised = Promise::parse(&subjects).map(|(plan, promise)| Promised {
         seq: 0,
         time_ms: 0,

@@ -11,7 +11,7 @@ use std::{
 };
 
 use delivery::{
-    History,
+    TenantLog,
     rounds::{RoundLog, reading},
 };
 use souverain_tests::{
@@ -156,7 +156,7 @@ impl Minutes {
                 .by_label
                 .get(&reading::label(rounds.origin(), &log).expect("reads"))?;
             let time_ms = leaf.fresh.get("live")?.current_ms;
-            let deliveries = History::read(&log).expect("reads").deliveries;
+            let deliveries = TenantLog::read(&log).expect("reads").deliveries;
             let newest = deliveries
                 .iter()
                 .rfind(|one| one.seq < leaf.size)

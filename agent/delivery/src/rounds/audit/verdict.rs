@@ -18,14 +18,14 @@ use super::{
     writer::no_rounds,
 };
 use crate::{
-    DeliveryError, History,
+    DeliveryError, TenantLog,
     format::{
         entries::Receipt,
         round::{Label, LeafOutcome, Round},
     },
-    history::{Delivery, Promised},
     periods::{self, Doubt, Horizon, time},
     rounds::{Replica, RoundLog, reading},
+    rules::{Delivery, Promised},
 };
 
 /// Time by which a delivery must precede the first round to be of an earlier run.
@@ -282,8 +282,8 @@ pub(super) fn judge(track: &Track, calendar: &Calendar, until_ms: Option<u64>) -
 }
 
 /// Numbers the entries by their positions, because a restarted log uses indices again. Facts name no snapshot and no node.
-fn history(track: &Track, end_ms: u64) -> History {
-    let mut history = History::default();
+fn history(track: &Track, end_ms: u64) -> TenantLog {
+    let mut history = TenantLog::default();
     let plans = BTreeMap::from_iter(track.plans.iter().map(|(name, number)| (*number, name)));
     for (seq, item) in (0..).zip(&track.items) {
         let time_ms = item.time_ms;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use delivery::{
-    History, format::round::Label, periods::Horizon, rounds::coverage::Coverage, subscription,
+    TenantLog, format::round::Label, periods::Horizon, rounds::coverage::Coverage, subscription,
 };
 use protocol::log::{
     bundle::TrustedKeys,
@@ -24,7 +24,7 @@ use crate::{
 
 /// Verified entries, and what is known about their log.
 pub(super) struct Evidence {
-    pub(super) history: History,
+    pub(super) history: TenantLog,
     pub(super) tenant: Option<String>,
     pub(super) label: Option<String>,
     pub(super) vkey: VerifierKey,
@@ -75,9 +75,9 @@ impl Options {
                 ),
             );
         }
-        let mut history = History::default();
+        let mut history = TenantLog::default();
         for (entry, _) in (verified.entries.iter()).filter(|(_, one)| *one == Validity::Valid) {
-            history.add(entry.cid(), entry.fields());
+            history.apply(entry.cid(), entry.fields());
         }
         let earlier = tlog::bundled_cosignatures(&bundle);
         let times = policy.map(|policy| {
@@ -144,7 +144,7 @@ impl Options {
     ) -> Result<Evidence, Error> {
         let home = session.home()?;
         let log = chosen.open(session)?;
-        let history = History::read(&log)?;
+        let history = TenantLog::read(&log)?;
         let keys = tlog::key_history(&log)?;
         if tlog::stored_forks(&home)?
             .iter()
@@ -189,7 +189,7 @@ pub(super) fn forked() -> Error {
 }
 
 /// Returns the label of a tenant in the log of rounds that its log names.
-fn label(history: &History, keys: &KeyHistory) -> Option<String> {
+fn label(history: &TenantLog, keys: &KeyHistory) -> Option<String> {
     Some(
         Label::new(
             history.rounds.last()?.name(),

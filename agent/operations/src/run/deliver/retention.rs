@@ -9,10 +9,10 @@ use std::{
 };
 
 use delivery::{
-    History,
-    history::Delivery,
+    TenantLog,
     rollback::LostDeliveries,
     roster::{Cause, Tenant},
+    rules::Delivery,
     state::refill,
 };
 use holders::copies::{Records, Settings};
@@ -116,7 +116,7 @@ impl<'a> Retention<'a> {
                 };
                 if has_orphans {
                     let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
-                    rules.spare_ownerless(session, &History::abridged(home, &log)?)?;
+                    rules.spare_ownerless(session, &TenantLog::abridged(home, &log)?)?;
                 }
                 self.enforce(session, home, rules)
             };
@@ -155,7 +155,7 @@ impl<'a> Retention<'a> {
     ) -> Result<(), Error> {
         let name = &self.plan.name;
         let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
-        let history = History::abridged(home, &log)?;
+        let history = TenantLog::abridged(home, &log)?;
         let mut options = self.plan.forget.clone().unwrap_or_else(|| forget::Options {
             tag: Some(name.clone()),
             plan: Some(name.clone()),
