@@ -75,12 +75,11 @@ impl Options {
                 tenant::draft_for_plan(&mut *database, example, Some(&path), &session.progress)?;
 
             let drafted = Map::parse(&text, &path)?;
-            let seen = drafted.seen.clone().unwrap_or_default();
             let mut proposed = request.map.clone();
             proposed.extend(drafted);
             Ok(Proposal {
                 decisions: proposed.decisions_since(&request.map),
-                seen,
+                map: proposed,
                 path,
                 text,
             })
@@ -92,8 +91,8 @@ pub(crate) struct Proposal {
     pub(crate) path: PathBuf,
     pub(crate) text: String,
     pub(crate) decisions: Vec<String>,
-    /// The list in `text`.
-    pub(crate) seen: Seen,
+    /// The map of the plan with that text.
+    pub(crate) map: Map,
 }
 
 /// Changes the file [`SEEN`].
@@ -104,18 +103,19 @@ fn change_seen(home: &Path, plan: &str, change: impl FnOnce(&mut Seen)) -> Resul
     plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
 }
 
-/// Removes the tables that a map no longer lists from the file [`SEEN`], and the waits on which it has decided.
+/// Removes the tables that a map no longer lists from the file [`SEEN`], and the waits of those that it still gives to everybody.
 ///
 /// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
-pub(crate) fn forget_dropped(home: &Path, plan: &str, listed: &Seen) -> Result<(), Error> {
+pub(crate) fn forget_dropped(home: &Path, plan: &str, map: &Map) -> Result<(), Error> {
     if !plan_files::path(home, plan, SEEN).try_exists()? {
         return Ok(());
     }
 
+    let listed = map.seen.clone().unwrap_or_default();
     change_seen(home, plan, |kept| {
         kept.tables
             .retain(|name, _| listed.tables.contains_key(name));
-        kept.waiting.clear();
+        kept.waiting.retain(|name, _| !map.still_shares(name));
     })
 }
 

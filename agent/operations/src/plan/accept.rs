@@ -58,7 +58,7 @@ impl Acceptance {
         }
         write(path, &in_form_of(path, &self.proposal.text))?;
 
-        plan_map::forget_dropped(&session.home()?, &self.plan, &self.proposal.seen)
+        plan_map::forget_dropped(&session.home()?, &self.plan, &self.proposal.map)
     }
 }
 

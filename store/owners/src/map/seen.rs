@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tables::schema::{Schema, Table};
 use toml_edit::{Decor, DocumentMut, Item, Key, Value};
 
-use super::{Map, document::section};
+use super::{Map, Owner, document::section};
 
 pub const HEADER: &str = "\n# What you have seen. Anything else waits until `souverain plan accept` or a new draft adds it here.\n";
 /// Stands between the type of a column and the table that its foreign key leads to.
@@ -58,6 +58,8 @@ pub struct Sign {
     pub kind: Option<String>,
     /// False if the values merely differ, or if the type names no table.
     pub names_owners: bool,
+    /// Number of rows in which a new column names no owner. If it grows, private rows may have lost their mark.
+    pub ownerless: u32,
     /// Number of things that the map said about the sign when a round met it. A further one is a decision.
     pub mentions: u8,
 }
@@ -72,11 +74,20 @@ impl fmt::Display for Sign {
 }
 
 impl Sign {
+    /// Returns true if a wait for this sign protects all rows that an `earlier` one has protected.
+    pub(crate) fn covers(&self, earlier: &Self) -> bool {
+        (&self.column, &self.kind) == (&earlier.column, &earlier.kind)
+            && self.names_owners >= earlier.names_owners
+            && self.ownerless <= earlier.ownerless
+            && self.mentions >= earlier.mentions
+    }
+
     fn to_toml(&self) -> Value {
         let kind = self.kind.iter().map(|kind| ("type", kind.into()));
         let rest = [
             ("column", Value::from(&self.column)),
             ("names_owners", self.names_owners.into()),
+            ("ownerless", i64::from(self.ownerless).into()),
             ("mentions", i64::from(self.mentions).into()),
         ];
         kind.chain(rest).collect()
@@ -84,6 +95,16 @@ impl Sign {
 }
 
 impl Map {
+    /// Returns true if a table that was for everybody still is.
+    #[must_use]
+    pub fn still_shares(&self, table: &str) -> bool {
+        let mut others = self.not_shared.iter().chain(&self.exclude);
+        match self.line(table) {
+            Some(line) => line.owner == Owner::Everybody,
+            None => others.all(|name| name != table),
+        }
+    }
+
     /// Returns true if the list has each table that the map names. A table that the operator has added by hand is not on it yet.
     #[must_use]
     pub fn has_seen_its_tables(&self) -> bool {

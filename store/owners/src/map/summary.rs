@@ -75,9 +75,9 @@ impl Map {
             let known = before.tables.get(table);
             let is_for_all =
                 |line: Option<&OwnerLine>| line.is_some_and(|line| line.owner == Owner::Everybody);
-            let stops = (self.not_shared.contains(table) && !earlier.not_shared.contains(table))
-                || (is_for_all(earlier.line(table)) && !is_for_all(line));
-            if stops {
+            if (self.not_shared.contains(table) && !earlier.not_shared.contains(table))
+                || (is_for_all(earlier.line(table)) && !is_for_all(line))
+            {
                 decisions.push(format!("stop giving each tenant all rows of {table}"));
             }
             if let Some(line) = line.filter(|&line| Some(line) != earlier.line(table)) {
@@ -86,7 +86,10 @@ impl Map {
                 decisions.push(format!("treat the table {table} as the map says"));
             }
 
-            let signs = before.waiting.get(table).filter(|_| !stops);
+            let signs = before
+                .waiting
+                .get(table)
+                .filter(|_| self.still_shares(table));
             decisions.extend(signs.into_iter().flatten().map(|sign| {
                 format!(
                     "still give each tenant all rows of {table}, whatever {sign} says about them"

@@ -22,10 +22,10 @@ use crate::{
 const EXCLUSIVE: &[&str] = &["private", "own", "custom", "personal"];
 
 impl Review<'_> {
-    /// Returns the column of another table that has linked a shared one to owners since the operator saw it.
-    pub(super) fn new_assignment(&self, shared: &Table) -> Option<Sign> {
+    /// Returns the columns of other tables that have linked a shared one to owners since the operator saw it.
+    pub(super) fn new_assignments(&self, shared: &Table) -> Vec<Sign> {
         if self.unseen().is_empty() || purposes::is_public_list(shared) {
-            return None;
+            return Vec::new();
         }
 
         let assigns = |&(at, column): &ColumnId| {
@@ -34,8 +34,9 @@ impl Review<'_> {
                 && self.is_new_way(table, column)
                 && !self.is_decided(table, column)
         };
-        let (at, column) = self.referrers(shared).find(assigns)?;
-        Some(self.sign(self.schema.tables[at].label(column), None, true))
+        let sign =
+            |(at, column): ColumnId| self.sign(self.schema.tables[at].label(column), None, true);
+        self.referrers(shared).filter(assigns).map(sign).collect()
     }
 
     /// Reads the types that the map lacks in the polymorphic pairs which can give shared rows to owners.
@@ -72,30 +73,30 @@ impl Review<'_> {
         Ok(types)
     }
 
-    /// Returns the one of the new `types` that names a shared table, or may name it.
-    pub(super) fn new_type(&self, shared: &Table, types: &[TypeInUse]) -> Option<Sign> {
+    /// Returns those of the new `types` that name a shared table, or may name it.
+    pub(super) fn types_of(&self, shared: &Table, types: &[TypeInUse]) -> Vec<Sign> {
         if purposes::is_public_list(shared) {
-            return None;
+            return Vec::new();
         }
 
         let first = self.model.first(shared).index;
-        let named = types.iter().find(|one| one.parent == Some(first));
-        let found = named.or_else(|| types.iter().find(|one| one.parent.is_none()))?;
-        let link = self.schema.tables[found.key.0].label(found.key.1);
-        Some(self.sign(link, Some(found.value.clone()), named.is_some()))
+        let sign = |one: &TypeInUse| {
+            let link = self.schema.tables[one.key.0].label(one.key.1);
+            self.sign(link, Some(one.value.clone()), one.parent.is_some())
+        };
+        let own = types
+            .iter()
+            .filter(|one| one.parent.is_none_or(|parent| parent == first));
+        own.map(sign).collect()
     }
 
     /// Returns true if a shared table waits because of this column.
     pub(crate) fn assigns_shared_rows(&self, table: &Table, column: usize) -> bool {
         let label = table.label(column);
-        let mut shared = self
-            .model
-            .tables()
-            .filter(|one| self.is_shared(one.index) && self.known(one).is_some());
-        shared.any(|one| {
-            self.new_assignment(one)
-                .is_some_and(|sign| sign.column == label)
-        })
+        let shared = self.model.tables();
+        let shared = shared.filter(|one| self.is_shared(one.index) && self.known(one).is_some());
+        let mut signs = shared.flat_map(|one| self.new_assignments(one));
+        signs.any(|sign| sign.column == label)
     }
 
     /// Returns the columns that the operator has not seen, and that can be links.

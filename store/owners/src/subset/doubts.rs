@@ -59,8 +59,11 @@ impl TableDoubt {
         let what = match self {
             Self::NoLine => format!("the map gives the table {name} no owner"),
             Self::New => format!("the table {name} is new, and the map does not name it"),
-            Self::Divided(column, _) => {
-                let remedy = no_link(&format!("{name}.{column}"));
+            Self::Divided(column, sign) if sign.column != format!("{name}.{column}") => format!(
+                "the table {name} is for everybody, but {column} refers to rows that wait because of {sign}"
+            ),
+            Self::Divided(column, sign) => {
+                let remedy = format!("write \"{sign}\" = \"none\" under [links]");
                 return divided(name, &format!("{column} can now say"), &remedy);
             }
             Self::Marked(sign) if sign.kind.is_none() && !sign.names_owners => format!(
@@ -75,16 +78,15 @@ impl TableDoubt {
             }
             Self::Earlier(sign) => {
                 let cause = format!("an earlier run has found that {sign} could say");
-                return divided(name, &cause, &no_link(&sign.column));
+                // A line in the map would also cover a column that comes back.
+                let remedy =
+                    "read and delete its line under [seen.waiting] in plans/PLAN.seen of the home";
+                return divided(name, &cause, remedy);
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
         };
         Problem::new(what, DRAFT_HINT)
     }
-}
-
-fn no_link(column: &str) -> String {
-    format!("write \"{column}\" = \"none\" under [links]")
 }
 
 /// `remedy` keeps the table for everybody.

@@ -11,15 +11,15 @@ use crate::{PrivacyError, input::Input, map::seen::Sign, model::purposes};
 const VALUES_MAX: usize = 1000;
 
 impl Review<'_> {
-    /// Returns a new column of a shared table whose values name tenants, or differ between rows.
+    /// Returns the new columns of a shared table whose values name tenants, or differ between rows.
     pub(super) fn new_values(
         &self,
         input: &mut Input<'_>,
         table: &Table,
-    ) -> Result<Option<Sign>, PrivacyError> {
+    ) -> Result<Vec<Sign>, PrivacyError> {
         let at = table.index;
-        if !self.is_shared(at) || self.known(table).is_none() || purposes::is_public_list(table) {
-            return Ok(None);
+        if purposes::is_public_list(table) {
+            return Ok(Vec::new());
         }
         let unseen = self.unseen().range((at, 0)..(at + 1, 0));
         let columns: Vec<usize> = unseen
@@ -27,7 +27,7 @@ impl Review<'_> {
             .filter(|&column| !self.is_link(table, column))
             .collect();
         if columns.is_empty() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
 
         let mut all = vec![HashSet::new(); columns.len()];
@@ -41,7 +41,7 @@ impl Review<'_> {
         })?;
 
         let tenants = self.names_of_tenants(input)?;
-        let mut weak = None;
+        let mut signs = Vec::new();
         for (values, column) in all.iter().zip(columns) {
             let has_default = table
                 .described(column)
@@ -57,14 +57,12 @@ impl Review<'_> {
             let are_names =
                 values.iter().any(Option::is_some) && values.iter().flatten().all(is_name);
 
-            if are_names && !is_default {
-                return Ok(Some(self.sign(table.label(column), None, true)));
-            }
-            if (are_names || values.len() > 1) && !self.names(table, column) {
-                weak.get_or_insert_with(|| self.sign(table.label(column), None, false));
+            let names_owners = are_names && !is_default;
+            if names_owners || ((are_names || values.len() > 1) && !self.names(table, column)) {
+                signs.push(self.sign(table.label(column), None, names_owners));
             }
         }
-        Ok(weak)
+        Ok(signs)
     }
 
     /// Returns the keys and the texts in the table of tenants, in lower case.

@@ -1,62 +1,140 @@
 //! Remembers why a shared table waits. Its private rows can outlast the column or the grant that has shown whose they are.
 
+use std::collections::BTreeSet;
+
+use tables::schema::Table;
+
 use super::{
     doubts::TableDoubt,
     waiting::{Review, Waiting},
 };
-use crate::map::{
-    NO_TABLE,
-    seen::{Sign, Waits},
+use crate::{
+    PrivacyError,
+    input::Input,
+    map::{
+        NO_TABLE,
+        seen::{Sign, Waits},
+    },
+    model::TypeInUse,
 };
 
 impl Review<'_> {
+    /// Returns a doubt for each sign that the database shows for a shared table which the operator has seen.
+    pub(super) fn shared_doubts(
+        &self,
+        input: &mut Input<'_>,
+        table: &Table,
+        new_types: &[TypeInUse],
+    ) -> Result<Vec<TableDoubt>, PrivacyError> {
+        let is_shared = self.is_shared(table.index) && !self.holds_tenants(table);
+        let Some(known) = self.known(table).filter(|_| is_shared) else {
+            return Ok(Vec::new());
+        };
+
+        let mut doubts = Vec::new();
+        let mut by_values = self.new_values(input, table)?;
+        for column in self.new_ways(table, known) {
+            let mut sign = self.sign(table.label(column), None, true);
+            if self.unseen().contains(&(table.index, column)) {
+                input.rows(table, &[column], |row| {
+                    let is_empty = row.value(column)?.is_none();
+                    sign.ownerless = sign.ownerless.saturating_add(is_empty.into());
+                    Ok(())
+                })?;
+            }
+            by_values.retain(|other| other.column != sign.column);
+            doubts.push(TableDoubt::Divided(
+                table.columns[column].name.clone(),
+                sign,
+            ));
+        }
+
+        let others = [
+            self.new_assignments(table),
+            self.types_of(table, new_types),
+            by_values,
+        ];
+        doubts.extend(others.into_iter().flatten().map(TableDoubt::Marked));
+        Ok(doubts)
+    }
+
+    /// Gives each waiting shared table the signs of its parents, which it keeps if it loses its link to them.
+    pub(super) fn inherit_signs(&self, waiting: &mut Waiting) {
+        let mut links = Vec::new();
+        for &at in waiting.tables.keys().filter(|&&at| self.is_shared(at)) {
+            let table = &self.schema.tables[at];
+            let columns =
+                (0..table.columns.len()).filter(|&column| !self.plain.contains(&(at, column)));
+            let parents = columns.flat_map(|column| self.parents(table, column));
+            links.extend(parents.map(|parent| (at, parent)));
+        }
+
+        let mut has_grown = true;
+        while std::mem::take(&mut has_grown) {
+            for (child, parent) in &links {
+                for sign in waiting.signs.get(parent).cloned().unwrap_or_default() {
+                    has_grown |= waiting.signs.entry(*child).or_default().insert(sign);
+                }
+            }
+        }
+    }
+
     pub(super) fn sign(&self, column: String, kind: Option<String>, names_owners: bool) -> Sign {
         let mut sign = Sign {
             column,
             kind,
             names_owners,
+            ownerless: 0,
             mentions: 0,
         };
         sign.mentions = self.mentions(&sign);
         sign
     }
 
-    /// Lets the shared tables wait for the signs of earlier rounds, unless their present doubt says as much.
+    /// Lets the shared tables wait for the signs of earlier rounds, unless the present ones say as much.
     pub(super) fn hold_for_earlier_signs(&self, waiting: &mut Waiting) {
-        let Some(seen) = &self.declared.seen else {
+        let Some(seen) = self
+            .declared
+            .seen
+            .as_ref()
+            .filter(|seen| !seen.waiting.is_empty())
+        else {
             return;
         };
 
         let tables = self.schema.user_tables();
         for table in tables.filter(|table| self.is_shared(table.index)) {
-            let present = waiting.tables.get(&table.index).and_then(TableDoubt::sign);
+            let present = waiting.signs.get(&table.index).cloned().unwrap_or_default();
             let signs = seen.waiting.get(&self.name(table)).into_iter().flatten();
             let strongest = signs
-                .filter(|&sign| self.is_open(sign) && Some(sign) != present)
+                .filter(|sign| self.is_open(sign) && !is_covered(sign, &present))
                 .max_by_key(|sign| sign.names_owners);
 
-            if let Some(sign) = strongest.filter(|sign| sign.names_owners || present.is_none()) {
+            if let Some(sign) = strongest.filter(|sign| sign.names_owners || present.is_empty()) {
                 waiting.hold(table.index, TableDoubt::Earlier(sign.clone()));
             }
         }
     }
 
-    /// Returns the `earlier` signs on which the map has not decided, and those for which tables wait now.
+    /// Adds the present signs to the `earlier` ones, and removes those despite which the map gives a table to everybody.
+    ///
+    /// The signs of a table that has got another owner stay: a deployment can bring back the earlier map.
     pub(crate) fn waits(&self, mut earlier: Waits, waiting: &Waiting) -> Waits {
-        for table in self.schema.user_tables() {
-            let doubt = waiting.tables.get(&table.index);
-            if let Some(sign) = doubt.and_then(TableDoubt::sign) {
-                let signs = earlier.entry(self.name(table)).or_default();
-                signs.insert(sign.clone());
-            } else if self.has_line(table) && !self.is_shared(table.index) {
-                earlier.remove(&self.name(table));
+        let tables = self.schema.user_tables();
+        for table in tables.filter(|table| self.is_shared(table.index)) {
+            let signs = earlier.entry(self.name(table)).or_default();
+            signs.retain(|sign| self.is_open(sign));
+
+            let present = waiting.signs.get(&table.index).into_iter().flatten();
+            let doubt = waiting.tables.get(&table.index).and_then(TableDoubt::sign);
+            for sign in present.chain(doubt) {
+                if !is_covered(sign, signs) {
+                    signs.retain(|other| !sign.covers(other));
+                    signs.insert(sign.clone());
+                }
             }
         }
-
-        earlier.retain(|_, signs| {
-            signs.retain(|sign| self.is_open(sign));
-            !signs.is_empty()
-        });
+        earlier.retain(|_, signs| !signs.is_empty());
         earlier
     }
 
@@ -89,4 +167,8 @@ impl Review<'_> {
         };
         said.into_iter().map(u8::from).sum()
     }
+}
+
+fn is_covered(sign: &Sign, others: &BTreeSet<Sign>) -> bool {
+    others.iter().any(|other| other.covers(sign))
 }

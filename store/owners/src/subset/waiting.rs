@@ -16,14 +16,19 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    map::{Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar, seen},
-    model::{Model, TypeInUse, constants::has_secret_default, names::short_name, purposes},
+    map::{
+        Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar,
+        seen::{self, Sign},
+    },
+    model::{Model, constants::has_secret_default, names::short_name, purposes},
 };
 
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     pub tables: BTreeMap<usize, TableDoubt>,
     pub columns: BTreeMap<ColumnId, ColumnDoubt>,
+    /// All signs that the database shows for each shared table, also through its parents.
+    pub signs: BTreeMap<usize, BTreeSet<Sign>>,
 }
 
 impl Waiting {
@@ -107,7 +112,12 @@ impl<'a> Review<'a> {
             .user_tables()
             .filter(|table| self.may_leave(table))
         {
-            if let Some(doubt) = self.table_doubt(table, &new_types) {
+            let doubts = self.shared_doubts(input, table, &new_types)?;
+            let signs = doubts.iter().filter_map(TableDoubt::sign).cloned();
+            waiting.signs.insert(table.index, signs.collect());
+
+            let strongest = doubts.into_iter().min_by_key(|doubt| !doubt.names_owners());
+            if let Some(doubt) = strongest.or_else(|| self.table_doubt(table)) {
                 waiting.tables.insert(table.index, doubt);
                 continue;
             }
@@ -118,12 +128,10 @@ impl<'a> Review<'a> {
                     .columns
                     .extend(doubt.map(|doubt| ((table.index, column), doubt)));
             }
-            if let Some(sign) = self.new_values(input, table)? {
-                waiting.hold(table.index, TableDoubt::Marked(sign));
-            }
         }
 
         self.hold_children(&mut waiting);
+        self.inherit_signs(&mut waiting);
         self.hold_for_earlier_signs(&mut waiting);
         self.hold_children(&mut waiting);
 
@@ -163,7 +171,7 @@ impl<'a> Review<'a> {
         purposes::is_operators(table)
             || purposes::is_private(table)
             || self.resembles_hidden(table)
-            || (self.is_shared(table.index) && self.new_way(table, &[]).is_some())
+            || (self.is_shared(table.index) && !self.new_ways(table, &[]).is_empty())
     }
 
     /// Returns the reason why a column of a table that leaves must wait.
@@ -271,7 +279,7 @@ impl<'a> Review<'a> {
         seen.tables.get(&self.name(table)).map(Vec::as_slice)
     }
 
-    fn table_doubt(&self, table: &Table, new_types: &[TypeInUse]) -> Option<TableDoubt> {
+    fn table_doubt(&self, table: &Table) -> Option<TableDoubt> {
         let delivers_new = self.declared.new == New::Deliver;
         if self.holds_tenants(table) {
             return None;
@@ -280,28 +288,14 @@ impl<'a> Review<'a> {
             return (!delivers_new || self.resembles_hidden(table)).then_some(TableDoubt::NoLine);
         }
 
-        let is_shared = self.is_shared(table.index);
-        match self.known(table) {
-            Some(known) if is_shared => {
-                if let Some(column) = self.new_way(table, known) {
-                    let sign = self.sign(table.label(column), None, true);
-                    let name = table.columns[column].name.clone();
-                    return Some(TableDoubt::Divided(name, sign));
-                }
-                let sign = self.new_assignment(table);
-                sign.or_else(|| self.new_type(table, new_types))
-                    .map(TableDoubt::Marked)
-            }
-            None if self.declared.seen.is_some() && !self.is_named(table) => {
-                let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
-                (!is_clear).then_some(TableDoubt::New)
-            }
-            _ => None,
-        }
+        let is_new =
+            self.declared.seen.is_some() && self.known(table).is_none() && !self.is_named(table);
+        let is_clear = || delivers_new && !self.is_shared(table.index) && !self.is_delicate(table);
+        (is_new && !is_clear()).then_some(TableDoubt::New)
     }
 
-    /// Returns a column of a shared table that can lead to an owner, and did not when it had the `known` entries.
-    fn new_way(&self, table: &Table, known: &[String]) -> Option<usize> {
+    /// Returns the columns of a shared table that can lead to an owner, and did not when it had the `known` entries.
+    pub(super) fn new_ways(&self, table: &Table, known: &[String]) -> Vec<usize> {
         let is_way = |&column: &usize| {
             let mut ways = self.references(table, column);
             let own = &table.columns[column].name;
@@ -321,7 +315,7 @@ impl<'a> Review<'a> {
                 || self.leads_to_owner(table, column, true)
                 || self.names_owner(table, column, &self.parents(table, column))
         };
-        (0..table.columns.len()).find(is_way)
+        (0..table.columns.len()).filter(is_way).collect()
     }
 
     fn hold_children(&self, waiting: &mut Waiting) {

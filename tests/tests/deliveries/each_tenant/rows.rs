@@ -313,9 +313,18 @@ fn shared_table_waits_for_a_decision_after_its_new_column_is_dropped() {
         assert!(!service.content("tenants/acme").contains("of bolt"));
     }
 
+    let map = service.sandbox.path("home/plans/nightly.map.toml");
+    let committed = fs::read(&map).expect("reads");
     let accepted = service.typed("plan accept nightly --yes").succeeded();
     assert!(accepted.stdout.contains("stop giving each tenant all rows"));
     service.run(&[]).ended(0, &["delivered"]);
+
+    // A deployment brings back the earlier map.
+    fs::write(&map, committed).expect("writes");
+    service
+        .run(&[])
+        .ended(1, &["delivered"])
+        .assert_says("tenant_id");
     assert!(!service.content("tenants/acme").contains("of bolt"));
 }
 

@@ -9,6 +9,21 @@ use crate::{
 };
 
 impl Sample {
+    /// Remembers the waits, as a round does, and then changes the database.
+    fn remembered(&self, change: &str) -> Self {
+        let seen = Seen {
+            waiting: self.waits(),
+            ..Seen::default()
+        }
+        .to_toml();
+        let map = format!(
+            "{}\n{}",
+            self.map,
+            &seen[seen.find("[seen.waiting]").unwrap()..]
+        );
+        Self::new(format!("{}; {change}", self.sql), map)
+    }
+
     fn waits(&self) -> Waits {
         waits(
             &mut *self.open(),
@@ -154,6 +169,12 @@ fn wait_outlasts_its_cause_and_ends_with_a_decision() {
             "ALTER TABLE colours DROP tenant_id; ALTER TABLE shades DROP colour_id",
             true,
         ),
+        (
+            owned,
+            "colours.tenant_id",
+            "UPDATE colours SET tenant_id = NULL WHERE id = 2",
+            true,
+        ),
         (joined, "palettes.colour_id", "DROP TABLE palettes", true),
         (
             differs,
@@ -171,17 +192,7 @@ fn wait_outlasts_its_cause_and_ends_with_a_decision() {
         let rows =
             "INSERT INTO colours VALUES (2, 'THEIRS'); INSERT INTO shades VALUES (2, 'THEIRS')";
         let met = shop.migrated(&format!("{rows}; {cause}"));
-        let seen = Seen {
-            waiting: met.waits(),
-            ..Seen::default()
-        }
-        .to_toml();
-        let map = format!(
-            "{}\n{}",
-            met.map,
-            &seen[seen.find("[seen.waiting]").unwrap()..]
-        );
-        let mut sample = Sample::new(format!("{}; {change}", met.sql), map);
+        let mut sample = met.remembered(change);
 
         let (rows, waiting) = sample.delivery();
         assert!(
@@ -207,6 +218,35 @@ fn wait_outlasts_its_cause_and_ends_with_a_decision() {
             sample.map
         );
     }
+}
+
+#[test]
+fn each_cause_of_a_wait_needs_its_own_decision() {
+    let met = Sample::new(SHOP.into(), MAP.into()).migrated(
+        "ALTER TABLE colours ADD tenant_id INT; CREATE TABLE palettes (tenant_id INT, colour_id INT)",
+    );
+    let mut sample = met.remembered("ALTER TABLE colours DROP tenant_id; DROP TABLE palettes");
+
+    sample.map += "\n[links]\n'colours.tenant_id' = 'none'";
+    assert_eq!(sample.delivery().1, "colours");
+    sample.map += "\n'palettes.colour_id' = 'none'";
+    assert_eq!(sample.delivery().1, "");
+}
+
+#[test]
+fn column_that_is_filled_after_a_round_still_gives_rows_to_their_tenants() {
+    let met = Sample::new(SHOP.into(), MAP.into()).migrated(
+        "ALTER TABLE colours ADD tenant_id INT; INSERT INTO colours VALUES (2, 'THEIRS', NULL)",
+    );
+    let mut sample = met.remembered("UPDATE colours SET tenant_id = 2 WHERE id = 2");
+
+    sample.accept();
+    let (rows, waiting) = sample.delivery();
+    assert!(
+        waiting.is_empty() && rows.contains("red") && !rows.contains("THEIRS"),
+        "{}",
+        sample.map
+    );
 }
 
 #[test]
