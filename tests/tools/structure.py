@@ -21,6 +21,7 @@ BARRED = {
     "store/tables": {"connectors", "rusqlite", "store", "tempfile", *RULES},
 }
 SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant|unmarked)\(|"(CREATE|ALTER) ')
+IMPURE = re.compile(r"\b(fs|net|clock|store|files)::|\b(Path|PathBuf|Home)\b|::(now|system)\(")
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
 # The folders `csv` and `json` also have readers of these formats, which everybody may use.
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
@@ -105,6 +106,8 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
     ['handles SQL: ask tables::schema instead', 'handles SQL: ask tables::schema instead']
     >>> [*crossings(("tables", "a"), {("std", "fs", "File")}, "")]
     ['uses files, sockets or processes: leave that to a connector']
+    >>> [*crossings(("delivery", "rules"), set(), "clock::now_ms()")]
+    ['uses files, sockets or clocks: pass their results as arguments']
     """
     crate, folder = module[:2]
     starts = {path[:2] for path in named}
@@ -116,6 +119,8 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
         yield "handles SQL: ask tables::schema instead"
     if crate == "tables" and starts & {("std", name) for name in ("env", "fs", "net", "process")}:
         yield "uses files, sockets or processes: leave that to a connector"
+    if (crate, folder) == ("delivery", "rules") and IMPURE.search(code):
+        yield "uses files, sockets or clocks: pass their results as arguments"
 
 
 def system_calls(named: set[Module], code: str) -> Iterator[str]:

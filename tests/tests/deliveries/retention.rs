@@ -23,6 +23,25 @@ fn rules_of_a_subscription_spare_the_deliveries_of_another_with_its_name() {
 }
 
 #[test]
+fn renamed_table_raises_no_alarm_and_holds_up_no_rule() {
+    let service = Service::start();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    service.deliver();
+    sync(&acme);
+
+    let operator = &service.operator;
+    operator.sqlite("app.db", "ALTER TABLE notes RENAME TO memos");
+    run(operator, "plan accept nightly --yes").succeeded();
+    service.deliver();
+    sync(&acme);
+
+    run(&acme, "status").succeeded();
+    assert!(run(&acme, "dump latest memos").stdout.contains("axe"));
+    assert_eq!(acme.snapshot_cids().len(), 1);
+}
+
+#[test]
 fn holder_of_a_tenant_keeps_the_delivery_before_each_loss_until_the_data_is_back() {
     let service = Service::start();
     let _acme = service.acme();

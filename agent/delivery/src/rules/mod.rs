@@ -1,5 +1,11 @@
 //! The rules of deliveries, for the server and the subscriber alike. They use no files, sockets or clocks.
 
 mod log;
+mod loss;
+mod retain;
 
-pub use self::log::{Delivery, Promised, Subscribed, TenantLog};
+pub use self::{
+    log::{Delivery, Promised, Subscribed, TenantLog},
+    loss::{Explanation, Loss, Shrinkage, Summary, loss},
+    retain::{ANY_TABLE, Holder, Holdings, Keep, Pin, Policy, Role, default_rules, retain},
+};

@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{Subscription, kept_contents};
 use crate::{
     Contents, DeliveryError, Table, TenantLog, files,
-    format::contents::{Loss, Shrinkage},
-    rules::Delivery,
+    rules::{Delivery, Loss, Shrinkage, loss},
 };
 
 /// Number of deliveries after a gap whose sizes a home remembers. They can show a loss of files.
@@ -166,7 +165,7 @@ impl Subscription {
         earlier: &Delivery,
         later: &Delivery,
     ) -> Result<(), DeliveryError> {
-        let Shrinkage { lost, routine } = compare(home, later, earlier)?;
+        let Shrinkage { lost, routine, .. } = compare(home, later, earlier)?;
         let is_newer = |spared: &Spared| {
             let mut newer = history
                 .deliveries
@@ -216,7 +215,7 @@ impl Subscription {
         earlier: &Delivery,
         later: &Delivery,
     ) -> Result<Vec<Loss>, DeliveryError> {
-        let Shrinkage { lost, routine } = compare(home, later, earlier)?;
+        let Shrinkage { lost, routine, .. } = compare(home, later, earlier)?;
         let root = earlier.root.to_string();
         let mut news = lost.clone();
         for one in self.spared.clone() {
@@ -266,7 +265,14 @@ impl Subscription {
             rows: u64::MAX,
         };
         let count = self.spared.len();
-        self.spare_for(delivery, &[Loss { table, rows: None }]);
+        self.spare_for(
+            delivery,
+            &[Loss {
+                table,
+                rows: None,
+                explanation: None,
+            }],
+        );
         self.spared.len() > count
     }
 
@@ -358,7 +364,7 @@ fn rows_of(contents: &Contents, table: &Table) -> u64 {
 
 fn compare(home: &Path, later: &Delivery, earlier: &Delivery) -> Result<Shrinkage, DeliveryError> {
     let both = kept_contents(home, &later.contents)?.zip(kept_contents(home, &earlier.contents)?);
-    Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
+    Ok(both.map(|(new, old)| loss(&old, &new)).unwrap_or_default())
 }
 
 /// Returns true if a spared delivery is older than `end`, and each up to that is known to have kept the rows of its table.
@@ -384,7 +390,7 @@ fn lasts_until(
         let Some(now) = kept_contents(home, &later.contents)? else {
             return Ok(false);
         };
-        let Shrinkage { lost, routine } = now.compare(&before);
+        let Shrinkage { lost, routine, .. } = loss(&before, &now);
         if lost
             .iter()
             .chain(&routine)

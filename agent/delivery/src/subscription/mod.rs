@@ -33,8 +33,9 @@ pub use self::{
 };
 use crate::{
     Address, Contents, DeliveryError, Fingerprint, Ticket, files,
-    format::{contents::Loss, fingerprint},
+    format::fingerprint,
     periods::{self, Horizon, OpenPromise, time},
+    rules::Loss,
 };
 
 const DIRECTORY: &str = "subscriptions";

@@ -386,6 +386,7 @@ fn contents_of(source: &TenantSource<'_>) -> Contents {
         if table.is_withheld {
             contents.withheld.push(table.name);
         } else {
+            contents.shapes.push(table.shape);
             contents.tables.push(Table {
                 name: table.name,
                 rows: table.rows,

@@ -72,9 +72,12 @@ pub(super) fn lost_sources(store: &Store, root: &Cid) -> Result<Vec<String>, Err
         return Ok(Vec::new());
     };
     let sizes = BTreeMap::from_iter(delivered::sizes(&new));
-    let shrunk = delivered::sizes(&old).skip(1).filter(|(name, before)| {
-        *before >= LOST_BYTES_MIN && sizes.get(name).is_some_and(|now| *now < before / 4)
-    });
+    let shrunk = delivered::sizes(&old)
+        .into_iter()
+        .skip(1)
+        .filter(|(name, before)| {
+            *before >= LOST_BYTES_MIN && sizes.get(name).is_some_and(|now| *now < before / 4)
+        });
     let gone = old
         .record
         .sources

@@ -210,7 +210,7 @@ impl Spared {
 
 /// Leaves out the first source, which is the database. One transaction reads it, so its rows are complete.
 fn sizes_of_files(snapshot: &ListedSnapshot) -> BTreeMap<String, u64> {
-    delivered::sizes(snapshot).skip(1).collect()
+    delivered::sizes(snapshot).into_iter().skip(1).collect()
 }
 
 fn read(path: &Path) -> Result<Vec<Spared>, Error> {

@@ -25,9 +25,6 @@ use crate::{
     text::{Printable, first_few},
 };
 
-/// Key of the mark in [`delivery::Contents::orphan_marks`] that counts for all tables.
-pub(crate) const ANY_TABLE: &str = "";
-
 /// Number of ids that a warning names.
 const IDS_MAX: usize = 3;
 
@@ -252,7 +249,7 @@ impl Losses {
         let mut marks = BTreeMap::new();
         let mut items = Vec::new();
         for (name, _) in self.tables.into_iter().filter(|(_, one)| one.is_open()) {
-            marks.insert(ANY_TABLE.to_owned(), self.mark);
+            marks.insert(delivery::rules::ANY_TABLE.to_owned(), self.mark);
             if !source
                 .omissions()
                 .iter()

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
+use delivery::rules::{Holdings, Keep, Pin, Policy, Role, retain};
 use jiff::tz::TimeZone;
 use snapshot::{
-    catalog::{self, ListedSnapshot, circumstances, delivered},
-    clock, forget,
-    retention::{self, Reason},
+    catalog::{self, ListedSnapshot, circumstances},
+    clock, forget, retention,
 };
 use store::Store;
 
-use super::{Decision, Options, before_loss, doubts, held, series, subscribed, undelivered};
+use super::{Decision, Options, doubts, holdings, subscribed};
 use crate::{
     Error, ErrorCode, Session,
     export::spared,
@@ -22,98 +22,58 @@ use crate::{
 impl Options {
     pub(super) fn decide(&self, session: &Session, store: &Store) -> Result<Vec<Decision>, Error> {
         let labels = &SourceLabels::read(store)?;
-        let mut listed = catalog::listed(store)?;
         if !self.snapshots.is_empty() {
-            return self.named(session, store, &listed, labels);
+            return self.named(session, store, &catalog::listed(store)?, labels);
         }
-        if let Some(series) = &self.series {
-            listed.retain(|one| {
-                series
-                    .iter()
-                    .any(|own| delivered::is_in_series(&one.record, own))
-            });
-        }
-        series::remove_sources(&mut listed, &self.retired);
-        let (rules, now) = (self.rules.rules(self.tag.as_ref()), clock::now());
+
+        let policy = &self.policy(session)?;
+        let now = clock::now();
+        let mut holdings = holdings::read(session, store, &self.scope, policy)?;
         if self.accept_gap {
-            circumstances::accept_times_in(&mut listed, now, |snapshot| rules.covers(snapshot));
+            let is_covered = |snapshot: &ListedSnapshot| policy.rules.covers(snapshot);
+            circumstances::accept_times_in(&mut holdings.snapshots, now, is_covered);
         }
-        let command = match &self.plan {
-            Some(plan) => format!("run `souverain run {} --accept-gap`", Printable(plan)),
-            None => "repeat the command with `--accept-gap`".to_owned(),
-        };
-        let command = self.series.is_none().then_some(&*command);
-        let is_hosted = self.series.is_none() && tlog::hosted::is_hosted(&session.home()?);
-        let are_deliveries = self.series.is_some() || (self.plan.is_some() && is_hosted);
-        let widened = are_deliveries.then(|| series::widened(&listed, &rules));
-        let grouped = widened.as_ref().unwrap_or(&listed);
-        let mut reasons = if let Some(thinning) = self.default_rules() {
-            thinning.default_reasons(&session.home()?, &listed)?
-        } else {
-            doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
-            let mut reasons = rules.apply(grouped, now, &TimeZone::system());
-            if is_hosted && reasons.iter().any(Vec::is_empty) {
-                let home = session.open_home()?;
-                let mut deliveries = session.account(&home).history()?.deliveries;
-                undelivered::keep_displaced(&deliveries, &rules, now, grouped, &mut reasons);
-                // The rules of a plan also cover the deliveries of another one that have its name as a tag.
-                deliveries
-                    .retain(|one| self.plan.as_ref().map_or(!self.all, |own| one.plan != *own));
-                undelivered::keep_newest(&deliveries, grouped, &mut reasons);
-            }
-            reasons
-        };
-        if let Some(thinning) = &self.thinning {
-            thinning.keep_days(&self.rules, &listed, &mut reasons);
-        }
-        let covered = listed.into_iter().zip(reasons);
-        let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
-        let (snapshots, mut reasons): (Vec<_>, Vec<_>) = covered.unzip();
-        self.rules.refuse_unknown_tags(&snapshots)?;
-        if !self.all {
-            for (place, source) in newest(&snapshots, labels) {
-                if reasons[place].is_empty() {
-                    reasons[place].push(Reason::Newest(source));
-                }
-            }
-        }
-        let mut spared = self.spared.clone();
-        let with_reason = |root| (root, "the deliveries with the lost files".to_owned());
-        spared.extend(
-            spared::roots(&session.home()?)?
-                .into_iter()
-                .map(with_reason),
-        );
-        if self.series.is_none() && self.plan.is_none() {
-            spared.extend(subscribed::all_spared(
-                &session.home()?,
-                &catalog::listed(store)?,
-            )?);
-        }
-        for (root, what) in &spared {
-            if let Some(place) = snapshots.iter().position(|one| one.root == *root) {
-                reasons[place].push(Reason::Newest(what.clone()));
-            }
-        }
-        held::keep_complete(session, &snapshots, &mut reasons)?;
-        // A subscription and the default rules of frequent deliveries know their losses already.
-        if self.series.is_none() && self.default_rules().is_none() {
-            let command = match &self.plan {
-                Some(plan) => format!("souverain run {plan} --accept-smaller"),
-                None => "souverain export … --accept-smaller".to_owned(),
-            };
-            before_loss::keep(session, store, &snapshots, &mut reasons, &command)?;
-        }
-        let decisions = snapshots.iter().zip(reasons);
-        let decisions = decisions.map(|(snapshot, reasons)| {
+        doubts::warn_of_clock(session, &holdings, policy, labels)?;
+
+        let pins = self.pins(session, store, policy)?;
+        let kept = retain(&holdings, &pins, policy, &now.to_zoned(TimeZone::system()));
+        self.rules
+            .refuse_unknown_tags(&Vec::from_iter(kept.iter().map(|(one, _)| *one)))?;
+        let decisions = kept.into_iter().map(|(snapshot, reasons)| {
             Decision::new(snapshot.root, Some(snapshot), reasons, labels)
         });
         let decisions: Vec<_> = decisions.collect();
-        // A subscriber cannot export again, and `sync` has its own advice.
-        if self.series.is_none() {
-            doubts::note_lacking_data(session, &decisions);
-        }
+        doubts::explain_losses(session, &decisions, policy)?;
         Ok(decisions)
+    }
+
+    fn policy(&self, session: &Session) -> Result<Policy, Error> {
+        let role = match self.scope.series {
+            Some(_) => Role::Subscriber,
+            None if tlog::hosted::is_hosted(&session.home()?) => Role::Server,
+            None => Role::Owner,
+        };
+        Ok(Policy {
+            role,
+            rules: self.rules.rules(self.tag.as_ref()),
+            plan: self.plan.clone(),
+            thins: self.scope.thins,
+            has_orphans: self.scope.has_orphans,
+            forgets_newest: self.all,
+        })
+    }
+
+    fn pins(&self, session: &Session, store: &Store, policy: &Policy) -> Result<Vec<Pin>, Error> {
+        let home = session.home()?;
+        let mut pins = self.scope.pins.clone();
+        pins.extend(spared::roots(&home)?.into_iter().map(|root| Pin {
+            root,
+            reason: Keep::LostFiles,
+        }));
+        if policy.role != Role::Subscriber && policy.plan.is_none() {
+            pins.extend(subscribed::all_pins(&home, &catalog::listed(store)?)?);
+        }
+        Ok(pins)
     }
 
     /// Returns the named snapshots. Fails if they include the newest data of a source, or the newest delivery of a plan.
@@ -169,8 +129,17 @@ impl Options {
                 Err(_) if self.all => Vec::new(),
                 history => history?.deliveries,
             };
-            for (root, series) in undelivered::newest_among(&deliveries, snapshots, &roots) {
-                let text = format!("{root} is the newest of {}", Printable(&series));
+            let holdings = Holdings {
+                deliveries,
+                ..Holdings::default()
+            };
+            let newest = holdings.newest_of_plans();
+            let named = snapshots
+                .iter()
+                .filter(|one| !one.is_damaged && roots.contains(&one.root));
+            for (root, plan) in named.filter_map(|one| newest.get_key_value(&one.root)) {
+                let reason = Keep::NewestOfPlan((*plan).to_owned());
+                let text = format!("{root} is the {}", Printable(&reason.to_string()));
                 if !self.all {
                     return Err(Error::failed(text)
                         .with_hint("add `--all` to forget it anyway; nothing was forgotten"));

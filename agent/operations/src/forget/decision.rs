@@ -1,8 +1,9 @@
 //! The fate of each snapshot.
 
 use cid::Cid;
+use delivery::rules::Keep;
 use serde::Serialize;
-use snapshot::{catalog::ListedSnapshot, retention::Reason};
+use snapshot::catalog::ListedSnapshot;
 
 use crate::text::{SourceLabels, as_text, as_texts};
 
@@ -24,7 +25,7 @@ pub struct Decision {
     pub lacks_data: bool,
     pub keep: bool,
     #[serde(serialize_with = "as_texts")]
-    pub reasons: Vec<Reason>,
+    pub reasons: Vec<Keep>,
     pub shared: bool,
     pub pinned: bool,
     /// Places from which `--unpin` removes it.
@@ -36,15 +37,25 @@ impl Decision {
     pub(super) fn new(
         cid: Cid,
         listed: Option<&ListedSnapshot>,
-        reasons: Vec<Reason>,
+        mut reasons: Vec<Keep>,
         labels: &SourceLabels,
     ) -> Self {
         let record = listed.map(|listed| &listed.record);
+        let labels = record.map_or_else(Vec::new, |record| labels.of(record));
+        let sources = record.map_or_else(Vec::new, |record| record.sources.clone());
+        for reason in &mut reasons {
+            if let Keep::NewestOfSource(name) = reason
+                && let Some(place) = sources.iter().position(|own| own == name)
+            {
+                name.clone_from(&labels[place]);
+            }
+        }
+
         Self {
             cid,
             created: record.map(|record| record.created.clone()),
-            sources: record.map_or_else(Vec::new, |record| record.sources.clone()),
-            labels: record.map_or_else(Vec::new, |record| labels.of(record)),
+            sources,
+            labels,
             tags: record.map_or_else(Vec::new, |record| record.tags.clone()),
             damaged: listed.is_some_and(|listed| listed.is_damaged),
             lacks_data: listed.is_some_and(ListedSnapshot::lacks_data),

@@ -2,28 +2,24 @@
 //!
 //! [`prepare`] decides, and [`Planned::apply`] does what was decided. [`run`] does both, without a question in between.
 
-mod before_loss;
 mod choice;
 mod copies;
 mod decision;
 mod doubts;
 mod erase;
-mod held;
+mod holdings;
 mod keys;
 mod options;
-mod ownerless;
 mod pins;
 mod rules;
-mod series;
 pub(crate) mod subscribed;
-mod thinning;
-mod undelivered;
 mod unlogged;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use delivery::forgetting;
+pub use delivery::rules::{Keep, default_rules as describe_default_rules};
 use network::sharing::{self, Share};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
@@ -36,10 +32,9 @@ use store::file_lock::FileLock;
 
 pub use self::{
     copies::OutsideCopy, decision::Decision, options::Options, pins::Unpinned, rules::RuleOptions,
-    thinning::describe_default_rules,
 };
 use self::{erase::Erasure, pins::Pins};
-pub(crate) use self::{thinning::Thinning, unlogged::settle};
+pub(crate) use self::{options::Scope, unlogged::settle};
 use crate::{Error, Session, copy, erased_keys, prune, share, text::snapshots};
 
 #[derive(Clone, Copy)]
@@ -144,7 +139,7 @@ impl<'a> Planned<'a> {
                 Work::Erase(erasure) => self.erase(erasure, on_event)?,
             }
             copy::release_due(session, home, options.dry_run)?;
-            let is_idle = options.default_rules().is_some() && self.roots.is_empty();
+            let is_idle = options.scope.thins && options.rules.is_empty() && self.roots.is_empty();
             match options.prune && !options.dry_run && !is_idle {
                 true => prune::free(session, home, &options.of_prune(), &mut |event| {
                     on_event(Event::Prune(event))

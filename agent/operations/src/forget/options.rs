@@ -1,6 +1,11 @@
 //! The options of `forget`, and their checks.
 
-use super::{RuleOptions, Thinning};
+use std::collections::BTreeSet;
+
+use delivery::rules::{Delivery, Pin};
+use snapshot::catalog::SourceId;
+
+use super::RuleOptions;
 use crate::{
     input::{CID_START, KeyOptions, SnapshotRef},
     pin::KuboOptions,
@@ -58,28 +63,30 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub skips_estimate: bool,
-    /// Limits the rules to these series of deliveries.
     #[arg(skip)]
     #[serde(skip)]
+    pub(crate) scope: Scope,
+}
+
+/// What a plan or a subscription knows about its deliveries.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Scope {
+    /// Limits the rules to these series of a subscription.
     pub(crate) series: Option<Vec<String>>,
-    /// Snapshots that stay, each with the data of which it is the newest.
-    #[arg(skip)]
-    #[serde(skip)]
-    pub(crate) spared: Vec<(cid::Cid, String)>,
+    /// Deliveries in the log, if the caller has read it.
+    pub(crate) deliveries: Option<Vec<Delivery>>,
+    pub(crate) pins: Vec<Pin>,
     /// Sources that have ended, so that no snapshot stays for their sake.
-    #[arg(skip)]
-    #[serde(skip)]
-    pub(crate) retired: std::collections::BTreeSet<snapshot::catalog::SourceId>,
-    /// Deliveries of which some are frequent. Without `rules`, the default rules apply to those.
-    #[arg(skip)]
-    #[serde(skip)]
-    pub(crate) thinning: Option<Thinning>,
+    pub(crate) retired: BTreeSet<SourceId>,
+    /// See [`Policy`](delivery::rules::Policy) for these two.
+    pub(crate) thins: bool,
+    pub(crate) has_orphans: bool,
 }
 
 impl Options {
     /// Refuses options that choose no snapshots, or that may choose other ones than were meant.
     pub fn check(&self) -> Result<(), InvalidOption> {
-        let has_rules = !self.rules.is_empty() || self.thinning.is_some();
+        let has_rules = !self.rules.is_empty() || self.scope.thins;
         if self.snapshots.is_empty() && !has_rules {
             return Err(InvalidOption::new("", "no CID and no rule was passed")
                 .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
@@ -96,10 +103,6 @@ impl Options {
             .iter()
             .try_for_each(check_snapshot)
             .map_err(|message| InvalidOption::new("snapshots", message))
-    }
-
-    pub(super) fn default_rules(&self) -> Option<&Thinning> {
-        self.thinning.as_ref().filter(|_| self.rules.is_empty())
     }
 
     pub(super) fn of_prune(&self) -> prune::Options {

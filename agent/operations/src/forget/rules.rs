@@ -76,7 +76,7 @@ impl RuleOptions {
     }
 
     /// Fails if no snapshot has one of the tags to keep, because a typing error would forget the tagged snapshots.
-    pub(super) fn refuse_unknown_tags(&self, snapshots: &[ListedSnapshot]) -> Result<(), Error> {
+    pub(super) fn refuse_unknown_tags(&self, snapshots: &[&ListedSnapshot]) -> Result<(), Error> {
         let tags = snapshots.iter().flat_map(|snapshot| &snapshot.record.tags);
         let tags: BTreeSet<&String> = tags.collect();
         let Some(unknown) = self.keep_tag.iter().find(|tag| !tags.contains(tag)) else {
@@ -106,7 +106,7 @@ impl RuleOptions {
     }
 
     /// Returns the rules for all snapshots, or for those with a tag.
-    pub(super) fn rules(&self, only_tag: Option<&String>) -> Rules {
+    pub(crate) fn rules(&self, only_tag: Option<&String>) -> Rules {
         let periods = [
             (Period::Snapshot, self.keep_last),
             (Period::Hour, self.keep_hourly),

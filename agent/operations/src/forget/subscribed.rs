@@ -6,35 +6,34 @@ use cid::Cid;
 use delivery::{
     TenantLog,
     live_copy::LiveCopies,
+    rules::{Keep, Pin},
     subscription::{self, Spared, Subscription},
 };
 use snapshot::catalog::ListedSnapshot;
 
 use crate::{Error, Session, text::Printable};
 
-/// Returns each with the data of which it is the newest. Later erasures and repairs need those that live copies have.
-pub(crate) fn spared(
+pub(crate) fn pins(
     home: &Path,
     subscription: &Subscription,
     history: &TenantLog,
     listed: &[ListedSnapshot],
-) -> Result<Vec<(Cid, String)>, Error> {
+) -> Result<Vec<Pin>, Error> {
     let mut all = Vec::new();
-    let mut spare = |root: &str, what: String| {
-        all.extend(root.parse().ok().map(|root: Cid| (root, what)));
+    let mut spare = |root: &str, reason: Keep| {
+        all.extend(root.parse().ok().map(|root| Pin { root, reason }));
     };
     for spared in &subscription.spared {
-        let what = format!("the former data of {}", Printable(&spared.table.name));
+        let what = Keep::FormerData(spared.table.name.clone());
         let heir = heir(spared, history, listed).map(|root| root.to_string());
         spare(heir.as_ref().unwrap_or(&spared.root), what);
     }
     for delivery in subscription.before_gaps(home, history) {
-        let what = "those before a missing delivery".to_owned();
-        spare(&delivery.root.to_string(), what);
+        spare(&delivery.root.to_string(), Keep::BeforeGap);
     }
     let live = LiveCopies::read(home, subscription)?;
     for root in BTreeSet::from_iter(live.held().map(|held| &held.root)) {
-        spare(root, "a live copy".to_owned());
+        spare(root, Keep::LiveCopy);
     }
     Ok(all)
 }
@@ -53,14 +52,11 @@ pub(crate) fn heir(spared: &Spared, history: &TenantLog, listed: &[ListedSnapsho
     heir.map(|one| one.root)
 }
 
-/// Returns what all subscriptions of a home have [`spared`].
-pub(super) fn all_spared(
-    home: &Path,
-    listed: &[ListedSnapshot],
-) -> Result<Vec<(Cid, String)>, Error> {
+/// Returns the [`pins`] of all subscriptions of a home.
+pub(super) fn all_pins(home: &Path, listed: &[ListedSnapshot]) -> Result<Vec<Pin>, Error> {
     let mut all = Vec::new();
     for one in subscription::list(home)? {
-        all.extend(spared(home, &one, &one.history(home)?, listed)?);
+        all.extend(pins(home, &one, &one.history(home)?, listed)?);
     }
     Ok(all)
 }

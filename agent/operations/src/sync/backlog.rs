@@ -10,7 +10,7 @@ use delivery::{
     fetch::{self, Fetched},
     follow,
     format::wire::Refusal,
-    rules::Delivery,
+    rules::{Delivery, loss},
 };
 use snapshot::catalog::{self, circumstances, delivered};
 use store::Store;
@@ -89,12 +89,14 @@ impl Receiver<'_, '_> {
         let own = &listed[place];
         let before = listed[..place].iter().rfind(|one| one.is_good());
         let lacks_data = gaps.as_ref().is_none_or(|gaps| !gaps.is_empty())
-            || before.is_some_and(|before| delivered::has_shrunk(own, before));
+            || before.is_some_and(|before| {
+                !delivered::halved(&delivered::sizes(before), &delivered::sizes(own)).is_empty()
+            });
         circumstances::set_lacks_data(store, root, lacks_data)?;
         store.commit()?;
         // Files that came and went while the node was away show only here.
         if was_passed && let Some(newest) = listed.iter().find(|one| one.root == good.root) {
-            for name in sizes::halved(&sizes::of(own), &sizes::of(newest)) {
+            for name in sizes::halved(&delivered::sizes(own), &delivered::sizes(newest)) {
                 let text = format!(
                     "in the delivery {}, the source {name} is gone, or has less than half of its size in {root}; that one stays until you run `souverain sync --accept-smaller`",
                     good.root
@@ -186,5 +188,5 @@ fn loses(later: &Contents, earlier: &Contents) -> bool {
         .omissions
         .iter()
         .filter(|one| omissions::is_loss(one) || omissions::is_gap(one));
-    !later.compare(earlier).lost.is_empty() || missing.any(|one| !earlier.omissions.contains(one))
+    !loss(earlier, later).lost.is_empty() || missing.any(|one| !earlier.omissions.contains(one))
 }

@@ -3,8 +3,7 @@
 use cid::Cid;
 use delivery::{
     Contents, TenantLog,
-    format::contents::{Loss, Shrinkage},
-    rules::Delivery,
+    rules::{Delivery, Loss, Shrinkage},
 };
 use protocol::manifest::{Manifest, SourceWarning, WarningKind};
 use snapshot::catalog;
@@ -33,6 +32,7 @@ impl Receiver<'_, '_> {
         let Shrinkage {
             lost: losses,
             routine,
+            ..
         } = self
             .subscription
             .shrinkage(home.path(), history, delivery)?;

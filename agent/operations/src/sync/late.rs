@@ -4,11 +4,10 @@ use std::{collections::BTreeSet, iter, mem};
 
 use delivery::{
     Contents, TenantLog,
-    format::contents::Shrinkage,
-    rules::Delivery,
+    rules::{Delivery, Shrinkage, loss},
     subscription::{Sizes, Spared, kept_contents},
 };
-use snapshot::catalog::{self, ListedSnapshot, circumstances};
+use snapshot::catalog::{self, ListedSnapshot, circumstances, delivered};
 use store::Store;
 
 use super::{compare::gaps_of, receive::Receiver, sizes};
@@ -66,7 +65,7 @@ impl Receiver<'_, '_> {
         if after_gaps.len() > kept.len() {
             let listed = catalog::listed(&self.session.open_store_to_read("sync")?)?;
             for one in after_gaps {
-                let own = || find(&listed, one).map_or_else(Vec::new, sizes::of);
+                let own = || find(&listed, one).map_or_else(Vec::new, delivered::sizes);
                 kept.entry(one.seq).or_insert_with(own);
             }
         }
@@ -165,7 +164,7 @@ impl Receiver<'_, '_> {
         let plan = &good.delivery.plan;
         let mut last = good.clone();
         while let Some(next) = self.next(series, &last)? {
-            let Shrinkage { lost, routine } = next.contents.compare(&good.contents);
+            let Shrinkage { lost, routine, .. } = loss(&good.contents, &next.contents);
             let halved = self.halved(series, &good, &next);
             let is_accepted = self.subscription.accepted.get(plan) == Some(&next.delivery.seq);
             // Without its sizes, nothing shows that the cause of its first verdict is gone.
@@ -251,7 +250,7 @@ impl Receiver<'_, '_> {
         let home = self.home.path();
         self.subscription
             .spare_between(home, series.history, earlier.delivery, later.delivery)?;
-        for loss in later.contents.compare(&earlier.contents).lost {
+        for loss in loss(&earlier.contents, &later.contents).lost {
             let name = &loss.table.name;
             findings.push(finding(earlier, later, name.clone(), &loss.to_string()));
             if !self.is_kept_elsewhere(series.store, earlier.delivery, Part::Table(name))? {
@@ -305,7 +304,7 @@ impl Receiver<'_, '_> {
     fn know<'a>(&self, series: &Series<'a>, delivery: &'a Delivery) -> Result<Known<'a>, Error> {
         let sizes_of = |one: &Delivery| {
             let kept = self.subscription.mirrors.sizes_after_gaps.get(&one.seq);
-            let sizes = find(&series.listed, one).map(sizes::of);
+            let sizes = find(&series.listed, one).map(delivered::sizes);
             sizes.or(kept.cloned()).filter(|sizes| !sizes.is_empty())
         };
         let all = series.history.deliveries.iter();
@@ -331,7 +330,7 @@ impl Receiver<'_, '_> {
     fn halved(&self, series: &Series<'_>, earlier: &Known<'_>, later: &Known<'_>) -> Vec<String> {
         let mut halved = sizes::halved(&earlier.sizes, &later.sizes);
         let roots = [&earlier.delivery.root, &later.delivery.root];
-        let routine = later.contents.compare(&earlier.contents).routine;
+        let routine = loss(&earlier.contents, &later.contents).routine;
         if !halved.is_empty() && self.is_routine(series.store, roots, &halved, &routine) {
             halved.clear();
         }

@@ -8,17 +8,17 @@ use snapshot::{catalog, home::Home};
 use super::{Event, OnEvent};
 use crate::{
     Error, Session,
-    forget::{self, Thinning},
+    forget::{self, Scope},
     settings,
 };
 
 /// Returns true if [`forget()`] has work. Frequent deliveries wait until there are several.
 pub(super) fn is_due(subscription: &Subscription, history: &TenantLog) -> Result<bool, Error> {
-    let Some(thinning) = Thinning::of(history, None) else {
+    if !history.has_frequent() {
         return Ok(!subscription.keep.is_empty());
-    };
+    }
     let options: forget::Options = settings::read(&subscription.keep)?;
-    Ok(thinning.is_due(history, subscription.origin(), &options.rules))
+    Ok(history.is_due(None, subscription.origin(), &options.rules.rules(None)))
 }
 
 /// Applies the rules. Keeps the deliveries that live copies have, because later erasures and repairs need them.
@@ -36,18 +36,23 @@ pub(super) fn forget(
     let mut options: forget::Options = settings::read(&subscription.keep)?;
     options.tag = Some(tag(subscription));
     options.prune = true;
-    options.thinning = Thinning::of(history, None);
     let series = history
         .deliveries
         .iter()
         .map(|one| subscription.series(one));
-    options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
     let listed = catalog::listed(&session.open_store_to_read("sync")?)?;
-    options.spared = forget::subscribed::spared(home.path(), subscription, history, &listed)?;
-    let has_surplus = options.thinning.as_ref().is_some_and(Thinning::has_surplus);
+    options.scope = Scope {
+        series: Some(Vec::from_iter(BTreeSet::from_iter(series))),
+        deliveries: Some(history.deliveries.clone()),
+        pins: forget::subscribed::pins(home.path(), subscription, history, &listed)?,
+        thins: history.has_frequent(),
+        has_orphans: true,
+        ..Scope::default()
+    };
+
+    let has_surplus = history.has_surplus(None);
     let has_rules = !subscription.keep.is_empty() || (subscription.thins && has_surplus);
     if has_rules {
-        options.spare_ownerless(session, history)?;
         forget::run(session, &options, &mut |event| {
             on_event(Event::Forget(event))
         })?;

@@ -1,7 +1,10 @@
 //! Compares the sizes of two deliveries: whether a source has shrunk only by routine losses, and whether it has grown back.
 
 use cid::Cid;
-use delivery::{format::contents::Loss, subscription::Sizes};
+use delivery::{
+    rules::{Loss, Summary, loss},
+    subscription::Sizes,
+};
 use protocol::manifest::{Manifest, StreamKind};
 use snapshot::catalog::{ListedSnapshot, delivered};
 
@@ -16,17 +19,12 @@ pub(super) fn keeps_its_rows(
     sizes.is_some_and(|(before, now)| now >= before / 2)
 }
 
-/// Returns nothing if the delivery came while the home had no key.
-pub(super) fn of(listed: &ListedSnapshot) -> Sizes {
-    delivered::sizes(listed).collect()
-}
-
 /// Returns the sources that are gone, or have less than half of their old size. Unknown sizes show no loss.
 pub(super) fn halved(old: &Sizes, new: &Sizes) -> Vec<String> {
-    let halved = old
-        .iter()
-        .filter(|(name, before)| !new.is_empty() && size(new, name).unwrap_or(0) < before / 2);
-    halved.map(|(name, _)| name.clone()).collect()
+    if new.is_empty() {
+        return Vec::new();
+    }
+    loss(Summary::of_sizes(old), Summary::of_sizes(new)).halved
 }
 
 /// Returns the sources of both that have less than nine tenths of their old size.
@@ -39,7 +37,12 @@ pub(super) fn below_nine_tenths(old: &Sizes, new: &Sizes) -> Vec<String> {
 
 /// Returns a source of both snapshots that has less than nine tenths of its old size.
 pub(super) fn still_smaller(listed: &[ListedSnapshot], old: &Cid, new: &Cid) -> Option<String> {
-    let sizes = |root: &Cid| listed.iter().find(|one| one.root == *root).map(of);
+    let sizes = |root: &Cid| {
+        listed
+            .iter()
+            .find(|one| one.root == *root)
+            .map(delivered::sizes)
+    };
     below_nine_tenths(&sizes(old)?, &sizes(new)?)
         .into_iter()
         .next()

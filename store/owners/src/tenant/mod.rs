@@ -102,6 +102,8 @@ pub struct TableShare {
     pub rows: u64,
     /// The table is excluded, so no tenant gets its rows.
     pub is_withheld: bool,
+    /// Hash of the names of its columns.
+    pub shape: u32,
 }
 
 impl<'a> TenantSource<'a> {
@@ -281,7 +283,19 @@ impl<'a> TenantSource<'a> {
     /// Returns the tables as the tenant may see them: without the schemas and partitions of others.
     #[must_use]
     pub fn tables(&self) -> Vec<TableShare> {
+        let shape = |table: &tables::schema::Table| {
+            let mut hasher = blake3::Hasher::new();
+            for column in table.columns.iter().filter(|column| !column.is_rowid) {
+                hasher.update(column.name.as_bytes()).update(&[0]);
+            }
+            let [a, b, c, d, ..] = *hasher.finalize().as_bytes();
+            u32::from_be_bytes([a, b, c, d])
+        };
+        let tables = self.schema.user_tables();
+        let by_name: BTreeMap<&str, _> = tables.map(|table| (table.name(), table)).collect();
+
         let share = |count: TableCount| TableShare {
+            shape: shape(by_name[&*count.table]),
             name: count.table,
             rows: count.rows,
             is_withheld: count.of.is_none(),

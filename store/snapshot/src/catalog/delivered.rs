@@ -49,13 +49,12 @@ pub fn join_series(
     if let Some(good) = earlier.find(|one| one.root != *root && one.is_good() && is_related(one))
         && !circumstances.sizes.is_empty()
     {
-        for (name, before) in good.record.sources.iter().zip(good.circumstances.sizes) {
-            let place = record.sources.iter().position(|own| own == name);
-            let size = place.and_then(|place| circumstances.sizes.get(place));
-            if is_much_smaller(size.copied().unwrap_or(0), before) {
-                smaller.push(name.clone());
-            }
-        }
+        let own = record
+            .sources
+            .iter()
+            .cloned()
+            .zip(circumstances.sizes.clone());
+        smaller = halved(&sizes(&good), &Vec::from_iter(own));
     }
     circumstances.is_compared = true;
     circumstances.delivery = Some((SourceId::new(series.as_bytes()), seq));
@@ -80,25 +79,22 @@ pub fn is_in_series(record: &SnapshotRecord, series: &str) -> bool {
         || record.source_ids == source_ids(series, &[])
 }
 
-/// Returns true if a snapshot lacks a source of an earlier one, or has less than half of its size.
+/// Returns the sources that are gone, or have less than half of their `earlier` size.
 #[must_use]
-pub fn has_shrunk(later: &ListedSnapshot, earlier: &ListedSnapshot) -> bool {
-    let mut sources = earlier
-        .record
-        .source_ids
-        .iter()
-        .zip(&earlier.circumstances.sizes);
-    sources.any(|(id, before)| {
-        let place = later.record.source_ids.iter().position(|own| own == id);
-        let size = place.and_then(|place| later.circumstances.sizes.get(place));
-        is_much_smaller(size.copied().unwrap_or(0), *before)
-    })
+pub fn halved(earlier: &[(String, u64)], later: &[(String, u64)]) -> Vec<String> {
+    let is_halved = |(name, before): &&(String, u64)| {
+        let now = later.iter().find(|(own, _)| own == name);
+        is_much_smaller(now.map_or(0, |(_, size)| *size), *before)
+    };
+    let halved = earlier.iter().filter(is_halved);
+    halved.map(|(name, _)| name.clone()).collect()
 }
 
-/// Iterates over the names of the sources of a snapshot, with their sizes in bytes.
-pub fn sizes(snapshot: &ListedSnapshot) -> impl Iterator<Item = (String, u64)> {
+/// Returns the names of the sources of a snapshot, with their sizes in bytes. There are none if it came while the home had no key.
+#[must_use]
+pub fn sizes(snapshot: &ListedSnapshot) -> Vec<(String, u64)> {
     let names = snapshot.record.sources.iter().cloned();
-    names.zip(snapshot.circumstances.sizes.iter().copied())
+    names.zip(snapshot.circumstances.sizes.clone()).collect()
 }
 
 fn source_ids(series: &str, names: &[String]) -> Vec<SourceId> {

@@ -66,10 +66,6 @@ pub enum Reason {
     Within(String),
     /// The snapshot has this label.
     Tag(String),
-    /// The newest snapshot of the source with this name, or its newest good one.
-    Newest(String),
-    /// The snapshot is next to a loss of rows that nobody has accepted.
-    Loss(String),
     /// The time of the snapshot is unreadable, so no rule can apply.
     NoTime,
     /// The home does not know where the data of the snapshot comes from, for example because it was imported.
@@ -379,11 +375,10 @@ impl fmt::Display for Period {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Period(text) | Self::Loss(text) => f.write_str(text),
+            Self::Period(text) => f.write_str(text),
             Self::Oldest(period) => write!(f, "oldest {period}"),
             Self::Within(span) => write!(f, "within {span}"),
             Self::Tag(tag) => write!(f, "tag {tag}"),
-            Self::Newest(source) => write!(f, "newest of {source}"),
             Self::NoTime => f.write_str("time unreadable"),
             Self::UnknownSources => f.write_str("unknown sources"),
             Self::OtherTag => f.write_str("other tag"),

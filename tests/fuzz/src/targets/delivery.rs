@@ -10,7 +10,7 @@ use delivery::{
         round::{self, WitnessList},
         wire::{Answer, Request},
     },
-    rules::Promised,
+    rules::{Promised, loss},
     live_copy::inventory::Inventory,
     periods::{self, Horizon},
 };
@@ -62,7 +62,7 @@ pub(crate) fn run(bytes: &[u8]) {
     if let Some(contents) = Contents::parse(bytes) {
         let filled = contents.tables.iter().filter(|table| table.rows > 0);
         assert_eq!(
-            Contents::default().compare(&contents).lost.len(),
+            loss(&contents, &Contents::default()).lost.len(),
             filled.count()
         );
     }

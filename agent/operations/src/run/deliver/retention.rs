@@ -12,21 +12,14 @@ use delivery::{
     TenantLog,
     rollback::LostDeliveries,
     roster::{Cause, Tenant},
-    rules::Delivery,
+    rules::{Delivery, Keep, Pin},
     state::refill,
 };
 use holders::copies::{Records, Settings};
 use snapshot::catalog;
 
 use super::turn::{Step, Turn};
-use crate::{
-    Error, Session, copy,
-    export::spared,
-    forget::{self, Thinning},
-    plan::Plan,
-    prune,
-    workers::Worker,
-};
+use crate::{Error, Session, copy, export::spared, forget, plan::Plan, prune, workers::Worker};
 
 pub(super) struct Retention<'a> {
     plan: &'a Plan,
@@ -114,10 +107,7 @@ impl<'a> Retention<'a> {
                 let Some(mut rules) = rules.filter(|_| is_complete).cloned() else {
                     return Ok(());
                 };
-                if has_orphans {
-                    let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
-                    rules.spare_ownerless(session, &TenantLog::abridged(home, &log)?)?;
-                }
+                rules.scope.has_orphans = has_orphans;
                 self.enforce(session, home, rules)
             };
             let applied = apply();
@@ -131,7 +121,7 @@ impl<'a> Retention<'a> {
         home: &Path,
         mut rules: forget::Options,
     ) -> Result<(), Error> {
-        rules.retired = spared::retired_sources(session, &self.plan.name, &self.plan.export)?;
+        rules.scope.retired = spared::retired_sources(session, &self.plan.name, &self.plan.export)?;
         forget(session, &rules)?;
         // The default rules keep each day and each loss for ever, and only the tenant can read what a lost delivery has.
         if rules.rules.is_empty() {
@@ -162,46 +152,43 @@ impl<'a> Retention<'a> {
             prune: true,
             ..forget::Options::default()
         });
-        let is_due =
-            |one: &Thinning| options.accept_gap || one.is_due(&history, name, &options.rules);
-        let Some(thinning) = Thinning::of(&history, Some(name)).filter(is_due) else {
+        let rules = options.rules.rules(None);
+        let is_due = options.accept_gap || history.is_due(Some(name), name, &rules);
+        if history.count_frequent(Some(name)) == 0 || !is_due {
             return Ok(());
+        }
+
+        let lost = LostDeliveries::read(home)?.entries;
+        let own = Vec::from_iter(history.deliveries.iter().filter(|one| one.plan == *name));
+        let mut pin = |one: &Delivery, reason| {
+            options.scope.pins.push(Pin {
+                root: one.root,
+                reason,
+            });
         };
-        let applies = if options.rules.is_empty() {
-            thinning.has_surplus()
+        let applies = if rules.is_empty() {
+            // Only the tenant can see whether data was lost with it.
+            for pair in own.windows(2) {
+                if !lost.contains(&pair[0].seq) && lost.contains(&pair[1].seq) {
+                    pin(pair[0], Keep::BeforeRestore);
+                }
+            }
+            history.has_surplus(Some(name))
         } else {
+            if let Some(checked) = own.iter().find(|one| one.time_ms >= self.premises.clean_ms) {
+                pin(checked, Keep::CleanPass);
+            }
+            if let [.., previous, _] = own[..]
+                && self.premises.is_unchecked
+            {
+                pin(previous, Keep::BeforeUnchecked);
+            }
             is_complete
         };
-        let lost = LostDeliveries::read(home)?.entries;
-        if options.rules.is_empty() {
-            let own = Vec::from_iter(history.deliveries.iter().filter(|one| one.plan == *name));
-            // Only the tenant can see whether data was lost with it.
-            let is_lost = |one: &Delivery| lost.contains(&one.seq);
-            let gaps = own
-                .windows(2)
-                .filter(|pair| !is_lost(pair[0]) && is_lost(pair[1]));
-            let reason = "the deliveries before those that a restore has lost";
-            options
-                .spared
-                .extend(gaps.map(|pair| (pair[0].root, reason.to_owned())));
-        } else {
-            // Only the next pass gives the warnings that need all rows.
-            let checked = (history.deliveries.iter())
-                .find(|one| one.plan == *name && one.time_ms >= self.premises.clean_ms);
-            let reason = "the deliveries of a daily pass without warnings";
-            options
-                .spared
-                .extend(checked.map(|one| (one.root, reason.to_owned())));
-            let mut own = history.deliveries.iter().filter(|one| one.plan == *name);
-            if let Some(previous) = own.nth_back(1).filter(|_| self.premises.is_unchecked) {
-                options.spare_before_unchecked(previous.root);
-            }
-        }
         if applies {
-            if !is_complete || has_orphans {
-                options.spare_ownerless(session, &history)?;
-            }
-            options.thinning = Some(thinning);
+            options.scope.deliveries = Some(history.deliveries.clone());
+            options.scope.thins = true;
+            options.scope.has_orphans = !is_complete || has_orphans;
             self.enforce(session, home, options)?;
         }
         // After the history: a snapshot is listed before its entry.
