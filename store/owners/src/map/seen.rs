@@ -58,8 +58,12 @@ pub struct Sign {
     pub kind: Option<String>,
     /// False if the values merely differ, or if the type names no table.
     pub names_owners: bool,
-    /// Number of rows in which a new column names no owner. If it grows, private rows may have lost their mark.
-    pub ownerless: u32,
+    /// Hashes of the rows in which a new column has a value, or a sample of them.
+    #[serde(default)]
+    pub owned: BTreeSet<u32>,
+    /// Hashes of the rows in which it has none. Only a present sign has them.
+    #[serde(skip)]
+    pub ownerless: BTreeSet<u32>,
     /// Number of things that the map said about the sign when a round met it. A further one is a decision.
     pub mentions: u8,
 }
@@ -74,11 +78,11 @@ impl fmt::Display for Sign {
 }
 
 impl Sign {
-    /// Returns true if a wait for this sign protects all rows that an `earlier` one has protected.
+    /// Returns true if the wait for a present sign protects all rows that an `earlier` one has protected.
     pub(crate) fn covers(&self, earlier: &Self) -> bool {
         (&self.column, &self.kind) == (&earlier.column, &earlier.kind)
             && self.names_owners >= earlier.names_owners
-            && self.ownerless <= earlier.ownerless
+            && self.ownerless.is_disjoint(&earlier.owned)
             && self.mentions >= earlier.mentions
     }
 
@@ -87,8 +91,11 @@ impl Sign {
         let rest = [
             ("column", Value::from(&self.column)),
             ("names_owners", self.names_owners.into()),
-            ("ownerless", i64::from(self.ownerless).into()),
             ("mentions", i64::from(self.mentions).into()),
+            (
+                "owned",
+                self.owned.iter().map(|&row| i64::from(row)).collect(),
+            ),
         ];
         kind.chain(rest).collect()
     }

@@ -1,5 +1,7 @@
 //! The reasons why a table or a column waits, and their messages.
 
+use std::collections::BTreeSet;
+
 use tables::schema::Table;
 
 use super::owners::decisions::DRAFT_HINT;
@@ -26,8 +28,8 @@ pub(crate) enum TableDoubt {
     Divided(String, Sign),
     /// Each tenant gets all rows, but a column of another table, the values of a new one, or a new type can say for whom a row is.
     Marked(Sign),
-    /// Each tenant gets all rows, but an earlier round has met this sign, and no decision has followed.
-    Earlier(Sign),
+    /// Each tenant gets all rows, but earlier rounds have met these signs, and no decision has followed. The strongest is first.
+    Earlier(Vec<Sign>),
     /// A key or the owner needs this waiting column.
     Needs(String),
 }
@@ -45,12 +47,13 @@ impl TableDoubt {
 
     pub(crate) fn sign(&self) -> Option<&Sign> {
         match self {
-            Self::Divided(_, sign) | Self::Marked(sign) | Self::Earlier(sign) => Some(sign),
+            Self::Divided(_, sign) | Self::Marked(sign) => Some(sign),
+            Self::Earlier(signs) => signs.first(),
             Self::NoLine | Self::New | Self::Needs(_) => None,
         }
     }
 
-    pub(super) fn names_owners(&self) -> bool {
+    pub(crate) fn names_owners(&self) -> bool {
         self.sign().is_some_and(|sign| sign.names_owners)
     }
 
@@ -76,11 +79,14 @@ impl TableDoubt {
                 };
                 return divided(name, &format!("{sign} can now say"), &remedy);
             }
-            Self::Earlier(sign) => {
-                let cause = format!("an earlier run has found that {sign} could say");
+            Self::Earlier(signs) => {
+                let all = Vec::from_iter(BTreeSet::from_iter(signs.iter().map(Sign::to_string)));
+                let cause = format!(
+                    "an earlier run has found that {} could say",
+                    all.join(" and ")
+                );
                 // A line in the map would also cover a column that comes back.
-                let remedy =
-                    "read and delete its line under [seen.waiting] in plans/PLAN.seen of the home";
+                let remedy = "delete its line under [seen.waiting] in plans/PLAN.seen of the home";
                 return divided(name, &cause, remedy);
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),

@@ -18,6 +18,9 @@ use crate::{
     model::TypeInUse,
 };
 
+/// Maximum number of rows with an owner that a sign remembers.
+const OWNED_MAX: usize = 10_000;
+
 impl Review<'_> {
     /// Returns a doubt for each sign that the database shows for a shared table which the operator has seen.
     pub(super) fn shared_doubts(
@@ -36,11 +39,7 @@ impl Review<'_> {
         for column in self.new_ways(table, known) {
             let mut sign = self.sign(table.label(column), None, true);
             if self.unseen().contains(&(table.index, column)) {
-                input.rows(table, &[column], |row| {
-                    let is_empty = row.value(column)?.is_none();
-                    sign.ownerless = sign.ownerless.saturating_add(is_empty.into());
-                    Ok(())
-                })?;
+                read_owned(input, table, column, &mut sign)?;
             }
             by_values.retain(|other| other.column != sign.column);
             doubts.push(TableDoubt::Divided(
@@ -84,7 +83,8 @@ impl Review<'_> {
             column,
             kind,
             names_owners,
-            ownerless: 0,
+            owned: BTreeSet::new(),
+            ownerless: BTreeSet::new(),
             mentions: 0,
         };
         sign.mentions = self.mentions(&sign);
@@ -106,12 +106,15 @@ impl Review<'_> {
         for table in tables.filter(|table| self.is_shared(table.index)) {
             let present = waiting.signs.get(&table.index).cloned().unwrap_or_default();
             let signs = seen.waiting.get(&self.name(table)).into_iter().flatten();
-            let strongest = signs
-                .filter(|sign| self.is_open(sign) && !is_covered(sign, &present))
-                .max_by_key(|sign| sign.names_owners);
+            let open = signs.filter(|sign| self.is_open(sign) && !is_covered(sign, &present));
+            let mut open: Vec<Sign> = open.cloned().collect();
+            open.sort_by_key(|sign| !sign.names_owners);
 
-            if let Some(sign) = strongest.filter(|sign| sign.names_owners || present.is_empty()) {
-                waiting.hold(table.index, TableDoubt::Earlier(sign.clone()));
+            if open
+                .first()
+                .is_some_and(|sign| sign.names_owners || present.is_empty())
+            {
+                waiting.hold(table.index, TableDoubt::Earlier(open));
             }
         }
     }
@@ -125,13 +128,17 @@ impl Review<'_> {
             let signs = earlier.entry(self.name(table)).or_default();
             signs.retain(|sign| self.is_open(sign));
 
-            let present = waiting.signs.get(&table.index).into_iter().flatten();
-            let doubt = waiting.tables.get(&table.index).and_then(TableDoubt::sign);
-            for sign in present.chain(doubt) {
-                if !is_covered(sign, signs) {
-                    signs.retain(|other| !sign.covers(other));
-                    signs.insert(sign.clone());
-                }
+            for sign in waiting.signs.get(&table.index).into_iter().flatten() {
+                signs.retain(|other| !sign.covers(other));
+                signs.insert(Sign {
+                    ownerless: BTreeSet::new(),
+                    ..sign.clone()
+                });
+            }
+            // A new child of a table that waits for an earlier sign has none of its own.
+            if signs.is_empty() {
+                let doubt = waiting.tables.get(&table.index);
+                signs.extend(doubt.and_then(TableDoubt::sign).cloned());
             }
         }
         earlier.retain(|_, signs| !signs.is_empty());
@@ -167,6 +174,40 @@ impl Review<'_> {
         };
         said.into_iter().map(u8::from).sum()
     }
+}
+
+/// Notes the rows with and without a value in a column, so that a later round sees if a private row has lost its mark.
+fn read_owned(
+    input: &mut Input<'_>,
+    table: &Table,
+    column: usize,
+    sign: &mut Sign,
+) -> Result<(), PrivacyError> {
+    let mut keys = table.primary.clone();
+    if keys.is_empty() {
+        keys.extend(0..table.columns.len());
+    }
+    keys.retain(|&key| key != column);
+
+    input.rows(table, &[&keys[..], &[column]].concat(), |row| {
+        let mut hasher = blake3::Hasher::new();
+        for &key in &keys {
+            let text = row.value(key)?.map(|value| value.text).unwrap_or_default();
+            hasher.update(text.as_bytes()).update(&[0]);
+        }
+        let [a, b, c, d, ..] = *hasher.finalize().as_bytes();
+        let hash = u32::from_be_bytes([a, b, c, d]);
+
+        if row.value(column)?.is_none() {
+            sign.ownerless.insert(hash);
+        } else if sign.owned.insert(hash) && sign.owned.len() > OWNED_MAX {
+            sign.owned.pop_last();
+        }
+        Ok(())
+    })?;
+    // Equal rows of a table without a key can be in both.
+    sign.ownerless.retain(|hash| !sign.owned.contains(hash));
+    Ok(())
 }
 
 fn is_covered(sign: &Sign, others: &BTreeSet<Sign>) -> bool {

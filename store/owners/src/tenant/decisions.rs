@@ -295,7 +295,7 @@ impl Change {
         let doubt = waiting.tables.get(&table.index)?;
         let own = line.filter(|line| is_listed && line.owner != Owner::Everybody);
         let change = match doubt {
-            TableDoubt::Marked(sign) | TableDoubt::Earlier(sign) if !sign.names_owners => {
+            TableDoubt::Marked(_) | TableDoubt::Earlier(_) if !doubt.names_owners() => {
                 return None;
             }
             TableDoubt::Needs(_) => return None,

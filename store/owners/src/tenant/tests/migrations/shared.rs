@@ -238,7 +238,7 @@ fn column_that_is_filled_after_a_round_still_gives_rows_to_their_tenants() {
     let met = Sample::new(SHOP.into(), MAP.into()).migrated(
         "ALTER TABLE colours ADD tenant_id INT; INSERT INTO colours VALUES (2, 'THEIRS', NULL)",
     );
-    let mut sample = met.remembered("UPDATE colours SET tenant_id = 2 WHERE id = 2");
+    let mut sample = met.remembered("UPDATE colours SET tenant_id = 2 WHERE id = 2; INSERT INTO colours VALUES (3, 'blue', NULL), (4, 'green', NULL)");
 
     sample.accept();
     let (rows, waiting) = sample.delivery();
@@ -247,6 +247,14 @@ fn column_that_is_filled_after_a_round_still_gives_rows_to_their_tenants() {
         "{}",
         sample.map
     );
+
+    let mut swapped = Sample::new(SHOP.into(), MAP.into())
+        .migrated(
+            "ALTER TABLE colours ADD tenant_id INT; INSERT INTO colours VALUES (2, 'THEIRS', 2)",
+        )
+        .remembered("UPDATE colours SET tenant_id = nullif(id, 2)");
+    swapped.accept();
+    assert!(!swapped.delivery().0.contains("THEIRS"), "{}", swapped.map);
 }
 
 #[test]
