@@ -33,12 +33,14 @@ fn renamed_table_raises_no_alarm_and_holds_up_no_rule() {
     let operator = &service.operator;
     operator.sqlite("app.db", "ALTER TABLE notes RENAME TO memos");
     run(operator, "plan accept nightly --yes").succeeded();
-    service.deliver();
-    sync(&acme);
+    for _ in 0..2 {
+        service.deliver();
+        sync(&acme);
+    }
 
     run(&acme, "status").succeeded();
     assert!(run(&acme, "dump latest memos").stdout.contains("axe"));
-    assert_eq!(acme.snapshot_cids().len(), 1);
+    assert_eq!(acme.snapshot_cids().len(), 2);
 }
 
 #[test]

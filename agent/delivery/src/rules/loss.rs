@@ -58,7 +58,7 @@ pub struct Loss {
 pub enum Explanation {
     /// The map or the name of the table says that its rows come and go.
     Turnover,
-    /// A new table with this name has the same columns, and about as many rows.
+    /// A new table with this name has the same columns, and over half as many rows. That can be chance, so one earlier delivery stays.
     Renamed(String),
 }
 
@@ -92,9 +92,7 @@ fn of_tables(earlier: &Contents, later: &Contents) -> Vec<Loss> {
         let successor = renamed.get(&*table.name).copied();
         let rows = now.get(successor.unwrap_or(&table.name)).copied();
         let explanation = if rows.is_some_and(|rows| rows > table.rows / 2) {
-            // Another table can have the same columns by chance, but hardly the same number of rows too.
-            let name = successor.filter(|_| rows != Some(table.rows))?;
-            Some(Explanation::Renamed(name.to_owned()))
+            Some(Explanation::Renamed(successor?.to_owned()))
         } else {
             let stays_filled = table.rows <= EMPTIED_ROWS_MAX || rows >= Some(table.rows / 10);
             let is_turnover =
@@ -176,10 +174,14 @@ impl<'a> From<&'a Contents> for Summary<'a> {
 }
 
 impl Shrinkage {
-    /// Iterates over the tables that have lost all their rows without an explanation, however few these were.
-    pub fn emptied(&self) -> impl Iterator<Item = &Loss> {
+    /// Iterates over the tables of which no row may be left, however few these were: those that are emptied or seem to be renamed.
+    pub fn vanished(&self) -> impl Iterator<Item = &Loss> {
         let all = self.lost.iter().chain(&self.routine);
-        all.filter(|loss| loss.rows == Some(0) && loss.explanation.is_none())
+        all.filter(|loss| match loss.explanation {
+            Some(Explanation::Turnover) => false,
+            Some(Explanation::Renamed(_)) => true,
+            None => loss.rows == Some(0),
+        })
     }
 }
 
@@ -273,14 +275,14 @@ mod tests {
     }
 
     #[test]
-    fn renamed_table_is_no_loss_if_only_one_name_can_be_its_new_one() {
+    fn renamed_table_is_routine_if_only_one_name_can_be_its_new_one() {
         let shaped = |tables: &[(&str, u64, u32)]| Contents {
             shapes: tables.iter().map(|table| table.2).collect(),
             ..contents(&Vec::from_iter(tables.iter().map(|one| (one.0, one.1))))
         };
         let old = shaped(&[("orders", 900, 7), ("users", 50, 8)]);
         for (tables, lost_and_routine) in [
-            (&[("sales", 900, 7), ("users", 50, 8)][..], (0, 0)),
+            (&[("sales", 900, 7), ("users", 50, 8)][..], (0, 1)),
             (&[("sales", 930, 7), ("users", 50, 8)], (0, 1)),
             (&[("sales", 450, 7), ("users", 50, 8)], (1, 0)),
             (&[("sales", 900, 9), ("users", 50, 8)], (1, 0)),

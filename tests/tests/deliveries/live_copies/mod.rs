@@ -150,7 +150,8 @@ fn erasures_apply_while_a_delivery_waits_or_is_refused() {
     run(&acme, "sync").exited(1, "more erasures than this home");
     fs::rename(acme.path("away"), &list).expect("moves");
 
-    service.migrate("ALTER TABLE notes RENAME TO memos");
+    // With another column, nothing shows that this is the same table.
+    service.migrate("ALTER TABLE notes RENAME TO memos; ALTER TABLE memos ADD colour TEXT");
     run(&service.operator, "run nightly");
     erase("2@example.org").exited(1, "may lack data");
     run(&acme, "status").exited(1, "may lack data");

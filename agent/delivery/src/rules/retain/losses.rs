@@ -68,9 +68,9 @@ fn keep_in_series(series: &mut [(&mut Candidate<'_>, &Contents)]) {
             }
         }
 
-        // Even a few rows count if their table is still empty.
-        let mut emptied = step.emptied();
-        let few = emptied.find(|loss| lasting.emptied().any(|other| other == *loss));
+        // Even a few rows count if their table has not come back.
+        let mut vanished = step.vanished();
+        let few = vanished.find(|loss| lasting.vanished().any(|other| other.table == loss.table));
         if let Some(loss) = lost.or(few) {
             series[at].0.keep_at_least(Keep::BeforeLoss(loss.clone()));
         }

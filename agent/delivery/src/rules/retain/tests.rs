@@ -66,6 +66,7 @@ impl Life {
         });
         let contents = Contents {
             tables: tables.into(),
+            shapes: vec![1, 2],
             ..Contents::default()
         };
         self.holdings.contents.insert(root(seq), contents);
@@ -122,6 +123,15 @@ fn keeps_the_deliveries_around_a_loss_that_is_not_routine() {
         }
         assert_eq!(life.forget(&[]), kept, "{table}: {sizes:?}");
     }
+}
+
+#[test]
+fn keeps_one_delivery_of_a_table_that_only_seems_to_be_renamed() {
+    let mut life = Life::new(Some(1));
+    for table in ["bills", "bills", "fees", "fees"] {
+        life.deliver(HOUR_MS, table, 100);
+    }
+    assert_eq!(life.forget(&[]), [1, 3]);
 }
 
 #[test]
