@@ -165,11 +165,12 @@ impl Review<'_> {
 
         let said = match &sign.kind {
             Some(kind) => vec![line.is_some_and(|line| line.types.contains_key(kind))],
+            // To list or withhold a column that names owners is no decision on their rows.
+            None if sign.names_owners => vec![line.is_some()],
             None => vec![
                 line.is_some(),
                 id.is_some_and(|id| !self.unseen().contains(&id)),
-                // To withhold a column that names owners is no decision on their rows.
-                !sign.names_owners && column.is_some_and(|(table, at)| self.names(table, *at)),
+                column.is_some_and(|(table, at)| self.names(table, *at)),
             ],
         };
         said.into_iter().map(u8::from).sum()

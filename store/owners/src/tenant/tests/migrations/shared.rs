@@ -221,6 +221,20 @@ fn wait_outlasts_its_cause_and_ends_with_a_decision() {
 }
 
 #[test]
+fn list_with_the_column_that_names_tenants_does_not_end_the_wait() {
+    let mut sample = Sample::new(SHOP.into(), MAP.into())
+        .migrated("ALTER TABLE colours ADD tenant_id INT")
+        .remembered("INSERT INTO colours VALUES (2, 'THEIRS', 2)");
+
+    let listed = r#"colours = ["id: INTEGER", "name: TEXT""#;
+    assert!(sample.map.contains(listed));
+    sample.map = sample
+        .map
+        .replace(listed, &format!("{listed}, 'tenant_id: INT'"));
+    assert_eq!(sample.delivery().1, "colours");
+}
+
+#[test]
 fn each_cause_of_a_wait_needs_its_own_decision() {
     let met = Sample::new(SHOP.into(), MAP.into()).migrated(
         "ALTER TABLE colours ADD tenant_id INT; CREATE TABLE palettes (tenant_id INT, colour_id INT)",
