@@ -25,7 +25,7 @@ const NEUTRAL: &[&str] = &[
 /// Maximum number of rows of a transient table for which losing nearly all of them is routine.
 const EMPTIED_ROWS_MAX: u64 = 1000;
 
-/// What a home knows of a delivery without reading its rows.
+/// Tables and sizes of a delivery, which a home knows without reading its rows.
 #[derive(Clone, Copy, Debug)]
 pub struct Summary<'a> {
     pub contents: &'a Contents,
@@ -33,7 +33,7 @@ pub struct Summary<'a> {
     pub sizes: &'a [(String, u64)],
 }
 
-/// What a delivery lacks of an earlier one.
+/// Losses from one delivery to a later one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Shrinkage {
     /// Losses that need consent.
@@ -64,7 +64,8 @@ pub enum Explanation {
 
 /// Compares two deliveries. Small losses are routine if all that nothing explains is below a third of the rows.
 pub fn loss<'a>(earlier: impl Into<Summary<'a>>, later: impl Into<Summary<'a>>) -> Shrinkage {
-    let (earlier, later) = (earlier.into(), later.into());
+    let earlier = earlier.into();
+    let later = later.into();
     let losses = of_tables(earlier.contents, later.contents);
 
     let unexplained = losses.iter().filter(|loss| loss.explanation.is_none());

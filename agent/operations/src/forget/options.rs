@@ -68,7 +68,7 @@ pub struct Options {
     pub(crate) scope: Scope,
 }
 
-/// What a plan or a subscription knows about its deliveries.
+/// Facts about the deliveries of a plan or a subscription.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scope {
     /// Limits the rules to these series of a subscription.

@@ -7,7 +7,7 @@ use cid::Cid;
 use super::{Candidate, Keep};
 use crate::rules::{Shrinkage, loss};
 
-/// What a holder has of the snapshots of a home.
+/// Holder, with the snapshots of this home that it has got.
 #[derive(Clone, Debug, Default)]
 pub struct Holder {
     pub name: String,

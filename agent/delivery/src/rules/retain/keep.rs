@@ -25,19 +25,19 @@ pub enum Keep {
     BeforeLoss(Loss),
     /// The next delivery has less than half of the source with this name.
     BeforeHalving(String),
-    /// It shows a loss that later ones hide, because new data has made up for it.
+    /// The snapshot shows a loss that later ones hide, because new data has made up for it.
     AfterLoss,
-    /// Its rows are unknown, so it can be the last one before a loss.
+    /// The rows of the snapshot are unknown, so it can be the last one before a loss.
     Uncounted,
     /// The other deliveries that stay for its day have less than half of a table or source.
     Larger,
-    /// It can have rows of the table with this name that have lost their owner since.
+    /// The delivery can have rows of the table with this name that have lost their owner since.
     BeforeOrphans(String),
     /// The next delivery relies on foreign keys, and may not tell of a broken one yet.
     BeforeUnchecked,
-    /// It has data of the table or source with this name that a subscriber's later deliveries lack.
+    /// The delivery has data of the table or source with this name that a subscriber's later deliveries lack.
     FormerData(String),
-    /// It has files that the tenant has lost since.
+    /// The delivery has files that the tenant has lost since.
     LostFiles,
     /// The next delivery has not arrived, and could show a loss.
     BeforeGap,

@@ -25,7 +25,8 @@ pub(super) fn keep(all: &mut [Candidate<'_>], role: Role) {
     }
 
     for series in all_series.into_values() {
-        let (mut counted, mut others) = (Vec::new(), Vec::new());
+        let mut counted = Vec::new();
+        let mut others = Vec::new();
         for one in series {
             match one.contents {
                 Some(contents) => counted.push((one, contents)),
@@ -51,12 +52,14 @@ fn keep_in_series(series: &mut [(&mut Candidate<'_>, &Contents)]) {
         return;
     };
     for at in (0..series.len() - 1).rev() {
-        let (before, after) = (series[at].1, series[at + 1].1);
+        let before = series[at].1;
+        let after = series[at + 1].1;
         if series[at].0.snapshot.has_accepted_losses() {
             continue;
         }
 
-        let (step, lasting) = (loss(before, after), loss(before, newest));
+        let step = loss(before, after);
+        let lasting = loss(before, newest);
         let lost = step.lost.iter().find(|loss| {
             let is_it = |other: &Loss| other.table.name == loss.table.name;
             loss.table.rows >= FEW_ROWS || lasting.lost.iter().any(is_it)

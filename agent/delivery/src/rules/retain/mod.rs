@@ -22,7 +22,7 @@ pub use self::{frequent::default_rules, holders::Holder, keep::Keep, orphans::AN
 use super::{Delivery, Summary};
 use crate::Contents;
 
-/// All that the rules know about a home.
+/// Snapshots, deliveries and holders of a home.
 #[derive(Clone, Debug, Default)]
 pub struct Holdings {
     /// In the order of [`listed`](snapshot::catalog::listed).
@@ -69,7 +69,7 @@ pub enum Role {
 /// A snapshot, and the reasons that it has got so far.
 struct Candidate<'a> {
     snapshot: &'a ListedSnapshot,
-    /// Its first entry: an operator can deliver an old snapshot again, with another date.
+    /// First entry of the snapshot in the log. An operator can deliver an old snapshot again, with another date.
     delivery: Option<&'a Delivery>,
     contents: Option<&'a Contents>,
     sizes: Vec<(String, u64)>,

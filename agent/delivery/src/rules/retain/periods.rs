@@ -15,7 +15,8 @@ use snapshot::{
 use super::{Candidate, Holdings, Keep, Policy, Role};
 
 pub(super) fn apply(all: &mut [Candidate<'_>], holdings: &Holdings, policy: &Policy, now: &Zoned) {
-    let (rules, grouped) = (&policy.rules, holdings.grouped(policy));
+    let rules = &policy.rules;
+    let grouped = holdings.grouped(policy);
     let apply = |some: &[ListedSnapshot]| rules.apply(some, now.timestamp(), now.time_zone());
     for (one, reasons) in all.iter_mut().zip(apply(&grouped)) {
         one.reasons.extend(reasons.into_iter().map(Keep::Rule));

@@ -167,8 +167,9 @@ fn held_stays_held_in_random_lives() {
         let mut life = Life::new(keep_last);
         let mut rows = 1000;
         let mut pins = Vec::new();
-        // Deliveries that no rule may forget, and the day of the last loss.
-        let (mut needed, mut last_loss) = (Vec::new(), None);
+        // Deliveries that no rule may forget.
+        let mut needed = Vec::new();
+        let mut day_of_loss = None;
 
         for _ in 0..150 {
             rows = match random.u8(..20) {
@@ -180,7 +181,7 @@ fn held_stays_held_in_random_lives() {
             let today = life.now_ms / (24 * HOUR_MS);
 
             if seq > 0 && life.has_lost(seq - 1, seq) {
-                let is_first_of_day = last_loss.replace(today) != Some(today);
+                let is_first_of_day = day_of_loss.replace(today) != Some(today);
                 needed.extend((is_first_of_day || keep_last.is_some()).then_some(seq - 1));
             }
             if seq > 0 && day != today && keep_last.is_none() {
