@@ -19,6 +19,8 @@ use crate::{Error, Session, plan_files, shared_state::write_file, text::Printabl
 /// Ends of the names of the two files.
 pub(crate) const MAP: &str = "map.toml";
 pub(crate) const SEEN: &str = "seen";
+/// Stands for the name of a plan in the file [`SEEN`] with the waits of all removed plans.
+const REMOVED: &str = "@removed";
 
 #[derive(Clone, Copy)]
 pub(super) struct Occasion<'a> {
@@ -95,28 +97,44 @@ pub(crate) struct Proposal {
     pub(crate) map: Map,
 }
 
+fn kept_seen(home: &Path, plan: &str) -> Result<Option<Seen>, Error> {
+    let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
+    Ok(kept.and_then(|map| map.seen))
+}
+
 /// Changes the file [`SEEN`].
 fn change_seen(home: &Path, plan: &str, change: impl FnOnce(&mut Seen)) -> Result<(), Error> {
-    let kept = read_if_any(&plan_files::path(home, plan, SEEN))?;
-    let mut kept = kept.and_then(|map| map.seen).unwrap_or_default();
+    let mut kept = kept_seen(home, plan)?.unwrap_or_default();
     change(&mut kept);
     plan_files::keep(home, plan, SEEN, kept.to_toml().as_bytes())
+}
+
+/// Leaves the waits of a plan that is being removed to the other plans of the home, and to later ones.
+pub(crate) fn bequeath_waits(home: &Path, plan: &str) -> Result<(), Error> {
+    let waits = kept_seen(home, plan)?.unwrap_or_default().waiting;
+    if waits.is_empty() {
+        return Ok(());
+    }
+    change_seen(home, REMOVED, |kept| kept.add_waits(waits))
 }
 
 /// Removes the tables that a map no longer lists from the file [`SEEN`], and the waits of those that it still gives to everybody.
 ///
 /// Adds no accepted table: a deployment can bring back the earlier map, and what only the new one withholds must then wait again.
 pub(crate) fn forget_dropped(home: &Path, plan: &str, map: &Map) -> Result<(), Error> {
-    if !plan_files::path(home, plan, SEEN).try_exists()? {
-        return Ok(());
-    }
-
     let listed = map.seen.clone().unwrap_or_default();
-    change_seen(home, plan, |kept| {
-        kept.tables
-            .retain(|name, _| listed.tables.contains_key(name));
-        kept.waiting.retain(|name, _| !map.still_shares(name));
-    })
+    for plan in [plan, REMOVED] {
+        if plan_files::path(home, plan, SEEN).try_exists()? {
+            change_seen(home, plan, |kept| {
+                kept.tables
+                    .retain(|name, _| listed.tables.contains_key(name));
+                kept.waiting.retain(|name, _| {
+                    !(listed.tables.contains_key(name) && map.still_shares(name))
+                });
+            })?;
+        }
+    }
+    Ok(())
 }
 
 impl TenantOptions {
@@ -241,9 +259,11 @@ impl TenantOptions {
             }
             map.extend(stored.unwrap_or_default());
         }
-        let kept = read_if_any(&plan_files::path(&home, &self.plan, SEEN))?;
-        if let Some(seen) = kept.and_then(|kept| kept.seen) {
+        if let Some(seen) = kept_seen(&home, &self.plan)? {
             map.seen.get_or_insert_default().complete(seen);
+        }
+        if let Some(seen) = &mut map.seen {
+            seen.add_waits(kept_seen(&home, REMOVED)?.unwrap_or_default().waiting);
         }
         Ok(())
     }

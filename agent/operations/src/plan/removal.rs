@@ -12,7 +12,7 @@ use super::{
     file, lines, state,
     timer::{self, Units},
 };
-use crate::{Error, ErrorCode, Session};
+use crate::{Error, ErrorCode, Session, export::plan_map};
 
 /// Removal of a plan that is not carried out yet.
 #[derive(Debug)]
@@ -70,6 +70,7 @@ impl Removal {
         }
         if is_tag(name) {
             super::promised::require_homes(home.path(), name)?;
+            plan_map::bequeath_waits(home.path(), name)?;
             delivery::state::ask_once(&home, session.id.into_bytes());
         }
         write(&path, &in_form_of(&path, &after))?;

@@ -17,6 +17,9 @@ const ARROW: &str = " -> ";
 /// Stands for the parent if both tables are for everybody, so that a change of the parent's owner shows.
 const TO_EVERYBODY: &str = " -> everybody";
 
+/// Maximum number of rows with an owner that a sign remembers. With as many, any row without one can be a further one.
+pub(crate) const OWNED_MAX: usize = 10_000;
+
 /// Treatment of what the operator has not seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -58,7 +61,7 @@ pub struct Sign {
     pub kind: Option<String>,
     /// False if the values merely differ, or if the type names no table.
     pub names_owners: bool,
-    /// Hashes of the rows in which a new column has a value, or a sample of them.
+    /// Hashes of the rows in which a new column has a value, up to a limit.
     #[serde(default)]
     pub owned: BTreeSet<u32>,
     /// Hashes of the rows in which it has none. Only a present sign has them.
@@ -83,6 +86,7 @@ impl Sign {
         (&self.column, &self.kind) == (&earlier.column, &earlier.kind)
             && self.names_owners >= earlier.names_owners
             && self.ownerless.is_disjoint(&earlier.owned)
+            && (earlier.owned.len() < OWNED_MAX || self.ownerless.is_empty())
             && self.mentions >= earlier.mentions
     }
 

@@ -86,7 +86,8 @@ impl TableDoubt {
                     all.join(" and ")
                 );
                 // A line in the map would also cover a column that comes back.
-                let remedy = "delete its line under [seen.waiting] in plans/PLAN.seen of the home";
+                let remedy =
+                    "delete its line under [seen.waiting] in each plans/*.seen of the home";
                 return divided(name, &cause, remedy);
             }
             Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),

@@ -13,13 +13,10 @@ use crate::{
     input::Input,
     map::{
         NO_TABLE,
-        seen::{Sign, Waits},
+        seen::{OWNED_MAX, Sign, Waits},
     },
     model::TypeInUse,
 };
-
-/// Maximum number of rows with an owner that a sign remembers.
-const OWNED_MAX: usize = 10_000;
 
 impl Review<'_> {
     /// Returns a doubt for each sign that the database shows for a shared table which the operator has seen.

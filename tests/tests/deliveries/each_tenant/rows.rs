@@ -320,7 +320,17 @@ fn shared_table_waits_for_a_decision_after_its_new_column_is_dropped() {
     service.run(&[]).ended(0, &["delivered"]);
 
     // A deployment brings back the earlier map.
-    fs::write(&map, committed).expect("writes");
+    fs::write(&map, &committed).expect("writes");
+    service
+        .run(&[])
+        .ended(1, &["delivered"])
+        .assert_says("tenant_id");
+
+    fs::write(service.sandbox.path("map.toml"), committed).expect("writes");
+    service.typed("plan remove nightly --yes").succeeded();
+    service
+        .typed("plan add nightly sqlite:shop.db --each-tenant tenants.id --shared layouts --map map.toml --tenants tenants")
+        .succeeded();
     service
         .run(&[])
         .ended(1, &["delivered"])

@@ -272,6 +272,20 @@ fn column_that_is_filled_after_a_round_still_gives_rows_to_their_tenants() {
 }
 
 #[test]
+fn table_with_too_many_private_rows_to_remember_is_withheld() {
+    let mut sample = Sample::new(SHOP.into(), MAP.into())
+        .migrated(
+            "ALTER TABLE colours ADD tenant_id INT;
+            WITH RECURSIVE n(id) AS (SELECT 2 UNION ALL SELECT id + 1 FROM n WHERE id < 10100)
+            INSERT INTO colours SELECT id, 'THEIRS', 2 FROM n",
+        )
+        .remembered("SELECT 1");
+
+    sample.accept();
+    assert!(sample.map.contains("colours = \"operator\""));
+}
+
+#[test]
 fn harmless_migration_leaves_no_wait_behind() {
     let sql = format!("{SHOP} INSERT INTO colours VALUES (2, 'blue')");
     let shop = Sample::new(sql, MAP.into());
