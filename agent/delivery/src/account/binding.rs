@@ -127,28 +127,47 @@ impl Binding {
 
     /// Writes bindings to the roster, in one transaction, and then to the homes that can be written.
     pub fn store(roster: &Roster, bindings: &[(&Tenant, Self)]) -> Result<(), DeliveryError> {
+        Self::write(roster, bindings, true).map(drop)
+    }
+
+    /// Stores what a round has found, unless the operator has decided about a tenant meanwhile. Returns the names of these tenants.
+    pub fn store_findings<'a>(
+        roster: &Roster,
+        bindings: &[(&'a Tenant, Self)],
+    ) -> Result<Vec<&'a str>, DeliveryError> {
+        Self::write(roster, bindings, false)
+    }
+
+    fn write<'a>(
+        roster: &Roster,
+        bindings: &[(&'a Tenant, Self)],
+        overrules: bool,
+    ) -> Result<Vec<&'a str>, DeliveryError> {
+        let mut skipped = Vec::new();
         if bindings.is_empty() {
-            return Ok(());
+            return Ok(skipped);
         }
-        let bindings = Vec::from_iter(
-            bindings
-                .iter()
-                .map(|(tenant, binding)| (*tenant, Stored::next(tenant, binding))),
-        );
-        let rows = bindings.iter().map(|(tenant, binding)| {
-            let text = serde_json::to_string(binding).expect("plain structures serialize");
-            (tenant.name.as_str(), Some(text))
-        });
-        roster.bind(&Vec::from_iter(rows))?;
-        for (tenant, binding) in bindings
-            .iter()
-            .filter(|(tenant, _)| tenant.defect.is_none())
-        {
-            if let Err(error) = files::write_state(&files::path(&tenant.path, FILE), binding) {
+
+        let mut stored = Vec::new();
+        let mut rows = Vec::new();
+        for (tenant, binding) in bindings {
+            let next = Stored::next(tenant, binding);
+            rows.push((
+                *tenant,
+                serde_json::to_string(&next).expect("plain structures serialize"),
+            ));
+            stored.push((*tenant, next));
+        }
+        for ((tenant, binding), is_bound) in stored.iter().zip(roster.bind(&rows, overrules)?) {
+            if !is_bound {
+                skipped.push(tenant.name.as_str());
+            } else if tenant.defect.is_none()
+                && let Err(error) = files::write_state(&files::path(&tenant.path, FILE), binding)
+            {
                 tracing::warn!(%error, "cannot copy the binding of a tenant to its home");
             }
         }
-        Ok(())
+        Ok(skipped)
     }
 
     /// Binds the tenant to the row that a plan has read.

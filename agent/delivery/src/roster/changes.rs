@@ -5,7 +5,7 @@ use std::path::Path;
 use ::sql::params;
 
 use super::{
-    Attempt, Result, Roster, Stop, StopKind, places, reading,
+    Attempt, Result, Roster, Stop, StopKind, Tenant, places, reading,
     sealing::Slot,
     sql::{Sql, number},
 };
@@ -55,16 +55,28 @@ impl Roster {
     }
 
     /// Binds tenants to their rows. Durable on return.
-    pub fn bind(&self, rows: &[(&str, Option<String>)]) -> Result<()> {
-        let update = "UPDATE tenants SET bound_row = ?2 WHERE name = ?1";
-        self.write_durably(|sql| {
-            (rows.iter()).try_for_each(|(name, row)| {
-                let row = sql
-                    .keys()
-                    .seal_optional(Slot::Binding(name), row.as_ref())?;
-                sql.run(update, (name, row))
-            })
-        })
+    ///
+    /// Unless it `overrules`, it skips each tenant whose binding has changed since it was read. Returns true for each other one.
+    pub fn bind(&self, rows: &[(&Tenant, String)], overrules: bool) -> Result<Vec<bool>> {
+        let bind = |sql: Sql<'_>, (tenant, row): &(&Tenant, String)| {
+            let name = &tenant.name;
+            if !overrules {
+                let query =
+                    "SELECT bound_row FROM tenants WHERE name = ?1 AND bound_row IS NOT NULL";
+                let stored = sql.value::<String>(query, [name])?;
+                if stored.and_then(|text| sql.keys().open(Slot::Binding(name), text)) != tenant.row
+                {
+                    return Ok(false);
+                }
+            }
+            let row = sql.keys().seal(Slot::Binding(name), row)?;
+            sql.run(
+                "UPDATE tenants SET bound_row = ?2 WHERE name = ?1",
+                (name, row),
+            )?;
+            Ok(true)
+        };
+        self.write_durably(|sql| rows.iter().map(|row| bind(sql, row)).collect())
     }
 
     /// Returns true if the tenant with the log of this home was removed.

@@ -44,10 +44,12 @@ impl Server {
         for name in ["one", "two"] {
             server.add(&format!("a/{name}"));
             server.roster.refresh().expect("a refresh");
-            server
-                .roster
-                .bind(&[(name, Some(name.to_owned()))])
-                .expect("a binding");
+            let tenant = server.roster.tenant(name).expect("reads").expect("exists");
+            let rows = [(&tenant, name.to_owned())];
+            assert_eq!(server.roster.bind(&rows, false).expect("binds"), [true]);
+            // The binding has changed since the tenant was read.
+            let late = [(&tenant, "outdated".to_owned())];
+            assert_eq!(server.roster.bind(&late, false).expect("binds"), [false]);
         }
         server
     }

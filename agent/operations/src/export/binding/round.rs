@@ -198,8 +198,8 @@ impl Bindings {
                         .is_none()
                         .then_some((&bound.tenant, stop, loss.clone())),
                 );
-                is_outdated |=
-                    !Binding::read_copy(&bound.tenant.path).is_ok_and(|copy| copy == binding);
+                is_outdated |= bound.tenant.stop(StopKind::Row).is_none()
+                    || !Binding::read_copy(&bound.tenant.path).is_ok_and(|copy| copy == binding);
             }
             if is_outdated {
                 changed.push((&bound.tenant, binding));
@@ -207,7 +207,8 @@ impl Bindings {
         }
         if let Some(roster) = &self.roster {
             // If the process is killed between these two writes, the next round finds the loss, and adds its stop.
-            Binding::store(roster, &changed)?;
+            let decided = Binding::store_findings(roster, &changed)?;
+            stops.retain(|(tenant, ..)| !decided.contains(&tenant.name.as_str()));
             stops
                 .iter()
                 .try_for_each(|(tenant, stop, _)| roster.stop(&tenant.name, stop))?;
