@@ -190,7 +190,7 @@ impl Restore {
         {
             review = self.review()?;
         }
-        if self.pause.is_confirmed && review.awaited.is_empty() {
+        if review.is_clear {
             self.resume()?;
         }
         Ok(review)

@@ -10,6 +10,7 @@ use crate::{
     bucket, files,
     pause::{Pause, Reason},
     recap::Recap,
+    rules::{Awaited, Consent, Evidence, Signing, guard},
 };
 
 #[derive(Clone, Debug)]
@@ -33,28 +34,8 @@ pub struct Review {
     /// True if the tenant has left after the backup, and so gets no further delivery.
     pub has_left: bool,
     pub awaited: Vec<Awaited>,
-}
-
-/// Reason why the next signature could contradict a copy of the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Awaited {
-    Silent {
-        node: String,
-    },
-    Claimed {
-        node: String,
-        entries: u64,
-    },
-    Proven {
-        entries: u64,
-    },
-    Bucket,
-    Mirror {
-        holder: String,
-    },
-    Forked,
-    /// The tenant was removed, and only the operator can take it back.
-    Removed,
+    /// True if the pause may end.
+    pub(super) is_clear: bool,
 }
 
 impl Review {
@@ -82,6 +63,12 @@ impl Review {
         unknown.retain(|logged| subscribers.iter().all(|one| one.fingerprint != *logged));
         let mut revoked = pause.revoked.clone();
         revoked.extend(ended.iter().map(|one| one.fingerprint));
+        let consent = if pause.is_confirmed {
+            Consent::Confirmed
+        } else {
+            Consent::None
+        };
+        let signing = guard(recap.size, &evidence(home.path(), pause, recap)?, consent);
         let open = state.revocable();
         Ok(Self {
             reason: reason.text(),
@@ -98,7 +85,12 @@ impl Review {
             missing: recap.size_in_roster.unwrap_or(0).saturating_sub(recap.size),
             to_repeat: recap.to_repeat.clone(),
             has_left: recap.has_left && state.left().is_none(),
-            awaited: awaited(home.path(), pause, recap)?,
+            is_clear: signing == Signing::Clear,
+            awaited: match signing {
+                Signing::Clear => Vec::new(),
+                Signing::Behind(awaited) => awaited,
+                Signing::Forked => vec![Awaited::Forked],
+            },
         })
     }
 }
@@ -119,31 +111,30 @@ impl fmt::Display for Awaited {
     }
 }
 
-fn awaited(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Awaited>, DeliveryError> {
-    let mut awaited = Vec::from_iter(recap.was_removed.then_some(Awaited::Removed));
-    if pause.is_forked {
-        awaited.push(Awaited::Forked);
-        return Ok(awaited);
-    }
-    if pause.proven > recap.size {
-        let entries = pause.proven - recap.size;
-        awaited.push(Awaited::Proven { entries });
-    }
+/// Returns all that the nodes, the bucket and the mirrors have said since the pause began, and who has yet to answer.
+fn evidence(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Evidence>, DeliveryError> {
+    let mut seen = vec![Evidence::Proof(pause.proven)];
+    seen.extend(pause.is_forked.then_some(Evidence::Fork));
+    seen.extend(
+        recap
+            .was_removed
+            .then_some(Evidence::Open(Awaited::Removed)),
+    );
     // A tenant that has left may never answer, and needs no further entry.
     if recap.history.left.is_some() {
-        return Ok(awaited);
+        return Ok(seen);
     }
+
     for node in recap.nodes().into_iter().map(str::to_owned) {
-        match (pause.heard.get(&node)).map(|size| size.saturating_sub(recap.size)) {
-            None => awaited.push(Awaited::Silent { node }),
-            Some(0) => {}
-            Some(entries) => awaited.push(Awaited::Claimed { node, entries }),
-        }
+        seen.push(match pause.heard.get(&node) {
+            Some(&size) => Evidence::Claim { node, size },
+            None => Evidence::Open(Awaited::Silent { node }),
+        });
     }
     let unread = pause.unread_mirrors.iter().cloned();
-    awaited.extend(unread.map(|holder| Awaited::Mirror { holder }));
+    seen.extend(unread.map(|holder| Evidence::Open(Awaited::Mirror { holder })));
     if !pause.has_read_bucket && bucket::find(home)?.is_some() {
-        awaited.push(Awaited::Bucket);
+        seen.push(Evidence::Open(Awaited::Bucket));
     }
-    Ok(awaited)
+    Ok(seen)
 }
