@@ -185,6 +185,41 @@ impl TenantLog {
         }
     }
 
+    #[must_use]
+    pub fn delivery(&self, seq: u64) -> Option<&Delivery> {
+        let place = self.deliveries.binary_search_by_key(&seq, |one| one.seq);
+        self.deliveries.get(place.ok()?)
+    }
+
+    #[must_use]
+    pub fn is_newest(&self, delivery: &Delivery) -> bool {
+        self.deliveries
+            .last()
+            .is_some_and(|last| last.seq == delivery.seq)
+    }
+
+    /// Returns true for the newest delivery of a plan with a promise.
+    #[must_use]
+    pub fn keeps_promise(&self, delivery: &Delivery) -> bool {
+        let newest = self
+            .deliveries
+            .iter()
+            .rfind(|one| one.plan == delivery.plan);
+        let promised = self.promises.iter().rfind(|one| one.plan == delivery.plan);
+        newest.is_some_and(|newest| newest.seq == delivery.seq)
+            && promised.is_some_and(|last| last.promise.is_some())
+    }
+
+    /// Returns the plans whose newest delivery no present subscriber has confirmed.
+    #[must_use]
+    pub fn unconfirmed_plans(&self) -> Vec<String> {
+        let all = self.deliveries.iter();
+        let mut newest: BTreeMap<_, _> = all.map(|one| (&one.plan, &one.receipts)).collect();
+        let has_ended = |receipt: &Receipt| self.fingerprint_of(&receipt.node).is_none();
+        newest.retain(|_, receipts| receipts.iter().all(has_ended));
+        newest.into_keys().cloned().collect()
+    }
+
     /// Returns true if a plan with `every` has made any of the deliveries.
     #[must_use]
     pub fn has_frequent(&self) -> bool {

@@ -6,7 +6,8 @@ use std::{
     sync::LazyLock,
 };
 
-use snapshot::catalog::delivered;
+use protocol::manifest::{Omission, OmissionKind};
+use snapshot::catalog::circumstances::is_much_smaller;
 
 use crate::{Contents, Table};
 
@@ -80,8 +81,32 @@ pub fn loss<'a>(earlier: impl Into<Summary<'a>>, later: impl Into<Summary<'a>>) 
     Shrinkage {
         lost,
         routine,
-        halved: delivered::halved(earlier.sizes, later.sizes),
+        halved: halved(earlier.sizes, later.sizes),
     }
+}
+
+/// Returns true for data that is missing without an explanation.
+#[must_use]
+pub fn is_loss(omitted: &Omission) -> bool {
+    matches!(omitted.kind, OmissionKind::Files | OmissionKind::Other)
+}
+
+/// Returns true for data of whose absence the manifest warns, and which the tenant can accept.
+#[must_use]
+pub fn is_gap(omitted: &Omission) -> bool {
+    matches!(
+        omitted.kind,
+        OmissionKind::HiddenObjects | OmissionKind::LostFolder | OmissionKind::OwnerlessFiles
+    )
+}
+
+fn halved(earlier: &[(String, u64)], later: &[(String, u64)]) -> Vec<String> {
+    let is_halved = |(name, before): &&(String, u64)| {
+        let now = later.iter().find(|(own, _)| own == name);
+        is_much_smaller(now.map_or(0, |(_, size)| *size), *before)
+    };
+    let halved = earlier.iter().filter(is_halved);
+    halved.map(|(name, _)| name.clone()).collect()
 }
 
 fn of_tables(earlier: &Contents, later: &Contents) -> Vec<Loss> {

@@ -136,7 +136,8 @@ pub fn accept_times_in(
 }
 
 /// Returns true if a source has lost so much that data may be missing.
-pub(crate) fn is_much_smaller(bytes: u64, before: u64) -> bool {
+#[must_use]
+pub fn is_much_smaller(bytes: u64, before: u64) -> bool {
     bytes < before / 2
 }
 

@@ -37,6 +37,8 @@ pub enum Keep {
     BeforeUnchecked,
     /// The delivery has data of the table or source with this name that a subscriber's later deliveries lack.
     FormerData(String),
+    /// The later deliveries of a subscriber may lack data.
+    LastGood,
     /// The delivery has files that the tenant has lost since.
     LostFiles,
     /// The next delivery has not arrived, and could show a loss.
@@ -73,6 +75,7 @@ impl fmt::Display for Keep {
                 "the deliveries before one whose foreign keys were not checked"
             }
             Self::FormerData(name) => &format!("the former data of {name}"),
+            Self::LastGood => "the good deliveries",
             Self::LostFiles => "the deliveries with the lost files",
             Self::BeforeGap => "those before a missing delivery",
             Self::BeforeRestore => "the deliveries before those that a restore has lost",

@@ -1,0 +1,91 @@
+//! Leaves out the arrivals on which no verdict depends, so that a series stays short however many deliveries come.
+
+use std::{ops::Range, rc::Rc};
+
+use super::{Arrivals, Inspector, Question, Series};
+use crate::{Contents, TenantLog};
+
+/// Number of deliveries after a gap that stay. The missing one can come at any time, and show that they lack data.
+const AFTER_GAP_MAX: usize = 30;
+
+/// Inspector that reads no rows or files, because a trial is not worth that.
+struct Cursory<'a, I>(&'a mut I);
+
+impl Arrivals {
+    /// Returns the indexes of the deliveries of a plan that have not arrived, and still can.
+    ///
+    /// The node has asked for those in the range `tried`. Earlier ones are for a key that the tenant can find.
+    #[must_use]
+    pub fn outstanding(&self, log: &TenantLog, plan: &str, tried: &Range<u64>) -> Vec<u64> {
+        let series = self.0.get(plan);
+        let own = log.deliveries.iter().filter(|one| one.plan == plan);
+        let lacking = own.filter(|one| {
+            let has_arrived = series.is_some_and(|series| series.arrival(one.seq).is_some());
+            let is_gap = self.gap(one).is_some();
+            is_gap || !(has_arrived || tried.contains(&one.seq))
+        });
+        lacking.map(|one| one.seq).collect()
+    }
+}
+
+impl Series {
+    /// Removes each arrival without which the verdict is the same, unless it is next to an [outstanding](Arrivals::outstanding) one.
+    pub fn compact<I: Inspector>(
+        &mut self,
+        outstanding: &[u64],
+        inspector: &mut I,
+    ) -> Result<(), I::Error> {
+        let mut is_needed = vec![false; self.arrivals.len()];
+        for &seq in outstanding {
+            let (Ok(next) | Err(next)) = self.place(seq);
+            let end = is_needed.len().min(next + AFTER_GAP_MAX);
+            is_needed[next.saturating_sub(1)..end].fill(true);
+        }
+
+        let all = self.arrivals.iter().zip(is_needed);
+        let candidates = all.filter_map(|(one, is_needed)| (!is_needed).then_some(one.seq));
+        for seq in candidates.collect::<Vec<_>>() {
+            let verdict = &self.verdict;
+            let is_named = [verdict.good, verdict.last].contains(&Some(seq))
+                || verdict.spared.iter().any(|one| one.seq == seq);
+            if is_named {
+                continue;
+            }
+
+            let mut trial = self.clone();
+            trial.arrivals.retain(|one| one.seq != seq);
+            trial.verdict.lacking.remove(&seq);
+            let expected = trial.verdict.clone();
+            trial.judge(&mut Cursory(inspector))?;
+            if trial.verdict == expected {
+                *self = trial;
+            }
+        }
+
+        let arrivals = &self.arrivals;
+        let is_known = |seq: u64| arrivals.iter().any(|one| one.seq == seq);
+        self.answers.retain(|(question, _)| {
+            let (earlier, later) = question.pair();
+            earlier.is_none_or(is_known) && is_known(later)
+        });
+        let last = self.accepted.last().copied();
+        self.accepted
+            .retain(|seq| is_known(*seq) || Some(*seq) == last);
+        Ok(())
+    }
+}
+
+impl<I: Inspector> Inspector for Cursory<'_, I> {
+    type Error = I::Error;
+
+    fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, I::Error> {
+        self.0.contents(seq)
+    }
+
+    fn answer(&mut self, question: &Question) -> Result<Option<bool>, I::Error> {
+        match question {
+            Question::OmitsNoMore { .. } | Question::KeepsRows { .. } => self.0.answer(question),
+            Question::Repairs { .. } | Question::Contains { .. } => Ok(None),
+        }
+    }
+}
