@@ -15,7 +15,8 @@ use super::{
 use crate::account_state::State;
 
 /// Causes of the stages after a delivery, which no further delivery ends, as a list in SQL.
-pub(super) const LATER_STAGES: &str = "'incomplete', 'holder', 'own_bucket', 'forget'";
+pub(super) const LATER_STAGES: &str =
+    "'incomplete', 'unowned_rows', 'holder', 'own_bucket', 'forget'";
 pub(super) const END_FAILURE: &str =
     "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2";
 
@@ -44,6 +45,10 @@ pub(super) fn take(
             take_deliveries(sql, name, &facts.news)?;
             take_forgotten(sql, name, &facts.news)?;
             take_receipts(sql, name, &facts.news)?;
+            for plan in &facts.unconfirmed {
+                let update = "UPDATE plans SET is_received = FALSE, received_ms = NULL WHERE tenant = ?1 AND plan = ?2";
+                sql.run(update, (name, plan))?;
+            }
             fresh::end_unserved(sql, name)?;
             (false, None)
         }

@@ -22,7 +22,7 @@ use tlog::LogError;
 
 use super::{Cause, PERIODS, Result, Subscriber};
 use crate::{
-    DeliveryError, Fingerprint, Promise,
+    DeliveryError, Fingerprint, Promise, TenantLog,
     account_state::State,
     files, forgetting,
     format::entries::Receipt,
@@ -51,6 +51,8 @@ pub(super) struct Facts {
     pub(super) lacks_settings: bool,
     pub(super) log: Option<([u8; 32], Head)>,
     pub(super) news: News,
+    /// Plans whose newest delivery only former nodes have confirmed. Empty unless a subscription has just ended.
+    pub(super) unconfirmed: Vec<String>,
 }
 
 /// Contents of the entries after the checkpoint.
@@ -66,6 +68,7 @@ pub(super) struct News {
     pub(super) is_present: BTreeMap<Cid, bool>,
     /// True if the reading began with the first entry, and so knows all deliveries.
     is_whole: bool,
+    has_revocation: bool,
     unverified_receipts: VecDeque<EntryFields>,
 }
 
@@ -160,6 +163,7 @@ fn read_log(
         was_paused,
         log: None,
         news: News::default(),
+        unconfirmed: Vec::new(),
     });
     let Some(log) = tlog::open_own(home)? else {
         return Ok(head.map_or(Reading::Sound(facts), |_| Reading::Behind));
@@ -171,6 +175,9 @@ fn read_log(
         return Ok(Reading::Behind);
     }
     facts.news = News::read(&log, head.map_or(0, |(size, _)| size))?;
+    if facts.news.has_revocation {
+        facts.unconfirmed = TenantLog::abridged(home, &log)?.unconfirmed_plans();
+    }
     // After the log, because the file is newer than any entry about the same snapshot.
     let unlogged = forgetting::roots(home)?.into_iter();
     (facts.news.is_present).extend(unlogged.map(|root| (root, false)));
@@ -222,6 +229,7 @@ impl News {
             return;
         };
         let fingerprint = Fingerprint::of(first);
+        self.has_revocation |= fields.action == Action::UNSUBSCRIBE;
         if let Some(delivery) = Delivery::of(entry, fields) {
             let (count, newest) = self.deliveries.entry(delivery.plan.clone()).or_default();
             *count += 1;
