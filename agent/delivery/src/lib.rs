@@ -15,6 +15,7 @@ pub mod earlier;
 mod error;
 pub mod fetch;
 mod files;
+mod finding;
 pub mod follow;
 pub mod forgetting;
 pub mod format;
@@ -26,6 +27,7 @@ pub mod live_copy;
 pub mod lost_erasures;
 pub mod mirror;
 mod misdated;
+mod named;
 mod news;
 mod node;
 mod pause;
@@ -48,6 +50,7 @@ pub mod terms;
 pub use self::{
     account::{Account, bucket},
     error::{DeliveryError, MirrorError},
+    finding::{Finding, Severity},
     format::{
         contents::{Contents, OrphanCheck, Table},
         entries::Promise,

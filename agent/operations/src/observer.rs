@@ -2,7 +2,7 @@
 
 use std::{
     any::Any,
-    collections::BTreeSet,
+    collections::BTreeMap,
     fmt, io,
     sync::{Arc, Mutex, MutexGuard},
 };
@@ -122,7 +122,7 @@ struct Tally {
     /// Number of other serious warnings.
     others: u64,
     /// Their codes.
-    other_codes: BTreeSet<&'static str>,
+    other_codes: BTreeMap<&'static str, String>,
 }
 
 impl Reporter {
@@ -214,7 +214,12 @@ impl Reporter {
     }
 
     pub(crate) fn unaccepted_codes(&self) -> Vec<&'static str> {
-        self.tally().other_codes.iter().copied().collect()
+        self.tally().other_codes.keys().copied().collect()
+    }
+
+    /// Returns the first text of each of the [`Self::unaccepted_codes`].
+    pub(crate) fn unaccepted(&self) -> BTreeMap<&'static str, String> {
+        self.tally().other_codes.clone()
     }
 
     fn report(&self, code: &'static str, text: String, is_serious: bool) -> Result<(), Error> {
@@ -238,7 +243,10 @@ impl Reporter {
         let is_accepted = self.would_accept(code, text);
         let mut tally = self.tally();
         tally.others += u64::from(!is_accepted);
-        tally.other_codes.extend((!is_accepted).then_some(code));
+        if !is_accepted {
+            let first = tally.other_codes.entry(code);
+            first.or_insert_with(|| text.to_owned());
+        }
         is_accepted
     }
 

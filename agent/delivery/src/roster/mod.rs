@@ -50,11 +50,12 @@ pub use self::{
     lost_row::LostRow,
     overview::{Group, Overview},
     records::{
-        Attempt, Cause, Checkpoint, Failure, PlanRecord, RowChange, Severity, State, Stop,
-        StopKind, Subscriber, Tenant,
+        Attempt, Cause, Checkpoint, Failure, PlanRecord, RowChange, State, Stop, StopKind,
+        Subscriber, Tenant,
     },
     status::TenantStatus,
 };
+pub use crate::Severity;
 use crate::{DeliveryError, homes};
 
 /// Number of periods that the roster knows of each plan and tenant.

@@ -5,7 +5,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use super::{
     Cause, PlanRecord, Result, Roster, Severity, State, Tenant, TenantStatus, status::retry_hint,
 };
-use crate::{homes::Served, periods::time};
+use crate::{Finding, homes::Served, periods::time};
 
 /// Maximum number of tenants that the text of a group names.
 const NAMES_MAX: usize = 5;
@@ -24,17 +24,8 @@ pub struct Overview {
     pub notes: Vec<String>,
 }
 
-/// Tenants with one cause.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Group {
-    pub cause: Cause,
-    pub plan: Option<String>,
-    pub severity: Severity,
-    /// Empty if their directory was gone before the roster could read it.
-    pub tenants: Vec<String>,
-    pub text: String,
-    pub hint: String,
-}
+/// Tenants with one cause. There are none if their directory was gone before the roster could read it.
+pub type Group = Finding<Cause>;
 
 impl Roster {
     pub fn overview(&self, now_ms: u64) -> Result<Overview> {
@@ -100,6 +91,21 @@ impl Overview {
         self.tenants.iter().filter(|one| one.state == state).count()
     }
 
+    /// Iterates over the tenants that have a problem which affects this plan.
+    pub fn failing(&self, plan: &str, now_ms: u64) -> impl Iterator<Item = &TenantStatus> {
+        self.tenants.iter().filter(move |status| {
+            // The status names only one failed plan, so check this plan's record too.
+            let record = status.tenant.plan(plan);
+            status.severity == Severity::Problem
+                && (status.plan.as_ref().is_none_or(|named| named == plan)
+                    || record.is_some_and(|one| {
+                        one.failure_cause().is_some()
+                            || one.is_overdue(now_ms)
+                            || one.has_lost_delivery()
+                    }))
+        })
+    }
+
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         (self.groups.iter()).all(|group| group.severity != Severity::Problem)
@@ -116,12 +122,16 @@ impl Group {
         }
     }
 
-    fn of(cause: Cause, members: &[&TenantStatus]) -> Self {
+    /// Joins the states of tenants with one cause. There must be at least one.
+    #[must_use]
+    pub fn of(cause: Cause, members: &[&TenantStatus]) -> Self {
         let first = members[0];
         let tenants = Vec::from_iter(members.iter().map(|one| one.tenant.name.clone()));
         let count = tenants.len();
         let example = format!("{}: {}", first.tenant.name, first.text);
-        let text = if count == 1 {
+        let text = if cause == Cause::Unowned {
+            first.text.clone()
+        } else if count == 1 {
             format!("tenant {example}")
         } else {
             let names = first_names(&tenants);
@@ -137,27 +147,30 @@ impl Group {
             Some(plan) if count > 1 || first.hint.is_none() => retry_hint(plan, None),
             _ => first.hint.clone().unwrap_or_default(),
         };
+        let command = match (&first.plan, cause) {
+            (_, Cause::Rollback) => vec!["tenant", "confirm-restore"],
+            (None, _) | (_, Cause::OwnBucket) => Vec::new(),
+            (Some(plan), _) if count > 1 || cause == Cause::Unowned => vec!["run", plan],
+            (Some(plan), _) => vec!["run", plan, "--only", &first.tenant.name],
+        };
+        let since_ms = members.iter().filter_map(|one| one.since_ms).min();
         Self {
-            cause,
             plan: first.plan.clone(),
             severity: first.severity,
             tenants,
-            text,
-            hint,
+            since: since_ms.map(time),
+            ..Self::new(cause, text, hint).with_command(&command)
         }
     }
 
     fn of_loss(lost: &Served) -> Self {
+        let hint = format!(
+            "mount their disk, or move them back; `souverain plan remove {}` gives the plan up",
+            lost.plan
+        );
         Self {
-            cause: Cause::HomeGone,
             plan: Some(lost.plan.clone()),
-            severity: Severity::Problem,
-            tenants: Vec::new(),
-            text: describe_loss(lost),
-            hint: format!(
-                "mount their disk, or move them back; `souverain plan remove {}` gives the plan up",
-                lost.plan
-            ),
+            ..Self::new(Cause::HomeGone, describe_loss(lost), hint)
         }
     }
 }

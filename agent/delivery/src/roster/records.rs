@@ -2,39 +2,9 @@
 
 use std::path::PathBuf;
 
-use ::sql::{FromValue, Value};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fingerprint, Promise, format::round::Freshness};
-
-/// Defines an enum whose variants have the same names in SQL, JSON and metrics.
-macro_rules! named {
-    ($(#[$doc:meta])* $kind:ident { $($(#[$note:meta])* $variant:ident = $name:literal,)+ }) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        pub enum $kind {
-            $($(#[$note])* #[serde(rename = $name)] $variant,)+
-        }
-
-        impl $kind {
-            pub const ALL: [Self; [$($name),+].len()] = [$(Self::$variant),+];
-
-            #[must_use]
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)+
-                }
-            }
-        }
-
-        impl FromValue for $kind {
-            fn from_value(value: Value) -> Option<Self> {
-                let name = String::from_value(value)?;
-                Self::ALL.into_iter().find(|one| one.name() == name)
-            }
-        }
-    };
-}
+use crate::{Fingerprint, Promise, format::round::Freshness, named::named};
 
 named! {
     /// Reason for which a tenant lacks a delivery, or a part of one.
@@ -54,6 +24,8 @@ named! {
         Export = "export",
         /// The delivery has a warning that the plan does not accept.
         Incomplete = "incomplete",
+        /// The database has rows of which the map cannot tell the tenant. All tenants have their deliveries.
+        Unowned = "unowned_rows",
         Holder = "holder",
         /// The bucket that the tenant has named fails, which the operator cannot mend.
         OwnBucket = "own_bucket",
@@ -101,15 +73,6 @@ named! {
         Replaced = "replaced",
         /// The row has another id.
         Renamed = "renamed",
-    }
-}
-
-named! {
-    Severity {
-        Ok = "ok",
-        Notice = "notice",
-        /// The operator must act.
-        Problem = "problem",
     }
 }
 

@@ -23,6 +23,14 @@ impl Roster {
     }
 }
 
+impl Cause {
+    /// Returns true if the delivery was made, but may lack data.
+    #[must_use]
+    pub fn is_doubt(self) -> bool {
+        matches!(self, Self::Incomplete | Self::Unowned)
+    }
+}
+
 impl StopKind {
     pub(super) fn cause(self) -> Cause {
         match self {
@@ -92,7 +100,7 @@ impl Tenant {
         let newest = || self.plans.iter().max_by_key(|plan| plan.delivered_ms);
         let live = self.plans.iter().filter(is_live);
         (live.map(|plan| self.judge_plan(plan, now_ms)))
-            .min_by_key(|status| status.state)
+            .min_by_key(|status| (status.is_healthy(), status.state))
             .or_else(|| Some(self.judge_plan(newest()?, now_ms)))
             .unwrap_or_else(TenantStatus::waiting)
     }
@@ -120,11 +128,13 @@ impl Tenant {
     fn judge_plan(&self, plan: &PlanRecord, now_ms: u64) -> TenantStatus {
         let retry = || Some(retry_hint(plan, Some(&self.name)));
         let status = match (plan.failure(), plan.due_ms()) {
-            (Some(failure), _) if failure.cause != Cause::OwnBucket => TenantStatus {
-                hint: retry(),
-                since_ms: plan.attempt.as_ref().map(|attempt| attempt.time_ms),
-                ..TenantStatus::failed(State::Failed, failure.clone())
-            },
+            (Some(failure), _) if !matches!(failure.cause, Cause::OwnBucket | Cause::Unowned) => {
+                TenantStatus {
+                    hint: retry(),
+                    since_ms: plan.attempt.as_ref().map(|attempt| attempt.time_ms),
+                    ..TenantStatus::failed(State::Failed, failure.clone())
+                }
+            }
             _ if plan.has_lost_delivery() => TenantStatus {
                 cause: Some(Cause::Damage),
                 hint: retry(),
@@ -141,6 +151,11 @@ impl Tenant {
                 hint: retry(),
                 since_ms: Some(due_ms),
                 ..TenantStatus::new(State::Overdue, plan.describe_delay(due_ms))
+            },
+            (Some(failure), _) if failure.cause == Cause::Unowned => TenantStatus {
+                severity: Severity::Problem,
+                hint: Some(retry_hint(plan, None)),
+                ..TenantStatus::failed(self.judge_arrival(plan).state, failure.clone())
             },
             (Some(failure), _)
                 if self

@@ -57,8 +57,8 @@ pub(crate) struct TenantExport {
     pub(crate) reach: Reach,
     pub(crate) has_files: bool,
     pub(crate) missing_files: MissingFiles,
-    /// Set if it may have lost rows to an id that nobody has: the number of unaccepted warnings about that.
-    pub(crate) stray_warnings: Option<u64>,
+    /// True if it may have lost rows to an id that nobody has.
+    pub(crate) has_strays: bool,
 }
 
 impl Divided<'_> {
@@ -173,7 +173,6 @@ impl Divided<'_> {
         }
         (source.cautions().iter())
             .try_for_each(|text| session.caution("tenant", Printable(text)))?;
-        let other_warnings = session.reporter.unaccepted_warnings();
         let losses = match &self.shares {
             Shares::Rows(division) => {
                 let accepts_losses = self.accepted_losses == AcceptedLosses::Reported;
@@ -190,7 +189,6 @@ impl Divided<'_> {
             }
             Shares::Databases(_) => Losses::default(),
         };
-        let stray_warnings = session.reporter.unaccepted_warnings() - other_warnings;
         if let Some(tracking) = tracking {
             let content = Content {
                 rows: source.content_digest(&content_key(home))?,
@@ -207,7 +205,7 @@ impl Divided<'_> {
             self.begin_log_entry(position, session, home)?;
         }
         let stray_marks = losses.record(&mut source);
-        let stray_warnings = (!stray_marks.is_empty()).then_some(stray_warnings);
+        let has_strays = !stray_marks.is_empty();
         let mut contents = contents_of(&source);
         if let Shares::Rows(division) = &self.shares
             && !options.dry_run
@@ -297,7 +295,7 @@ impl Divided<'_> {
                 reach,
                 has_files,
                 missing_files,
-                stray_warnings,
+                has_strays,
             },
         )))
     }

@@ -204,6 +204,18 @@ fn databases(caller: &Caller) -> Result<Databases> {
     }
 }
 
+/// Returns true if no tenant has a problem with a plan of the server any more, as after retries of single tenants.
+fn has_recovered(caller: &Caller, plan: &str) -> bool {
+    let now_ms = tlog::now_ms();
+    let overview = caller
+        .service
+        .roster()
+        .ok()
+        .and_then(|roster| roster.overview(now_ms).ok());
+    overview
+        .is_some_and(|all| !all.tenants.is_empty() && all.failing(plan, now_ms).next().is_none())
+}
+
 /// Adds the warnings, and hides the operator's options and commands from others. Commands often contain secret URLs.
 fn visible(
     caller: &Caller,
@@ -212,6 +224,9 @@ fn visible(
     mut plan: PlanStatus,
 ) -> PlanStatus {
     plan.warnings = databases.warnings(tenant, &plan.name);
+    if plan.has_failed_for_tenants() && has_recovered(caller, &plan.name) {
+        plan.end_failure();
+    }
     if !caller.token.is_operator() {
         (plan.settings.before, plan.settings.after) = (None, None);
         (plan.settings.car, plan.settings.hook_timeout) = (None, None);

@@ -70,7 +70,7 @@ fn stage(cause: roster::Cause) -> u8 {
     use roster::Cause::{
         AccountDamaged, AccountGone, Damage, Database, Descriptors, DiskFull, Export, Forget,
         Holder, HomeGone, Hook, Incomplete, Other, Overdue, OwnBucket, Quota, Rollback, Row,
-        SameId,
+        SameId, Unowned,
     };
 
     match cause {
@@ -82,7 +82,7 @@ fn stage(cause: roster::Cause) -> u8 {
         DiskFull | Descriptors | Other => 5,
         Quota | Damage | Export => 6,
         Holder => 7,
-        Incomplete | Forget | Overdue | OwnBucket => 8,
+        Incomplete | Unowned | Forget | Overdue | OwnBucket => 8,
     }
 }
 

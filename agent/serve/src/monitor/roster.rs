@@ -190,8 +190,7 @@ fn unexplained_failure(
         Some(Reason::Killed | Reason::Refused | Reason::Bug)
     );
     // The operator can have ended the cause between the run and this check.
-    let was_reported = plan.failed_for_tenants >= Some(run.finished + -run.seconds.unwrap_or(0))
-        && open.iter().any(Tracked::is_of_roster);
+    let was_reported = plan.has_failed_for_tenants() && open.iter().any(Tracked::is_of_roster);
     if has_ended && (was_reported || has_lost_directory || overview.tenants.iter().any(has_failed))
     {
         task.explained = Some(run.finished);

@@ -3,7 +3,7 @@
 use delivery::{
     format::round::Freshness,
     periods::Period,
-    roster::{Cause, PlanRecord, Roster},
+    roster::{PlanRecord, Roster},
     rules::Delivery,
 };
 use snapshot::home::Home;
@@ -79,7 +79,7 @@ impl OwnCopy {
                 .as_ref()
                 .and_then(|last| last.failure.as_ref());
             all.push(PlanCopy {
-                may_lack_data: failure.is_some_and(|one| one.cause == Cause::Incomplete),
+                may_lack_data: failure.is_some_and(|one| one.cause.is_doubt()),
                 plan: record.plan.clone(),
                 freshness: record.freshness,
                 delivered: delivered.filter(|_| record.delivered_ms >= Some(keys_ms)),

@@ -96,6 +96,21 @@ pub(crate) struct PlanStatus {
 }
 
 impl PlanStatus {
+    /// Returns true if the last run has failed only for causes that the roster has recorded.
+    pub(crate) fn has_failed_for_tenants(&self) -> bool {
+        self.last_run.as_ref().is_some_and(|run| {
+            let began = run.finished + -run.seconds.unwrap_or(0);
+            run.failure.is_some() && self.failed_for_tenants >= Some(began)
+        })
+    }
+
+    pub(crate) fn end_failure(&mut self) {
+        if let Some(run) = &mut self.last_run {
+            run.failure = None;
+            run.reason = None;
+        }
+    }
+
     pub(crate) fn last_success(&self) -> Option<Time> {
         self.delivered
             .or(self.last_good.as_ref().map(|snapshot| snapshot.created))

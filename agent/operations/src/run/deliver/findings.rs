@@ -3,15 +3,15 @@
 use owners::tenant::FileIndex;
 use snapshot::clock::now_ms;
 
-use super::{batch::Batch, turn::Turn};
+use super::{batch::Batch, ledger::Warnings, turn::Turn};
 use crate::export::Divided;
 
 impl Batch {
-    /// Returns the codes of the unaccepted warnings that only a full pass can give.
-    pub(super) fn earlier_warnings(&self) -> Vec<&'static str> {
+    /// Returns the unaccepted warnings that only a full pass can give.
+    pub(super) fn earlier_warnings(&self) -> Warnings {
         let ledger = self.ledger();
         if self.is_whole() || !ledger.stamps.day().has_warnings {
-            return Vec::new();
+            return Warnings::new();
         }
         ledger.warnings.clone()
     }
@@ -25,9 +25,9 @@ impl Batch {
     }
 
     /// Keeps the findings of a full pass for the rounds until the next one.
-    pub(super) fn keep_findings(&self, warnings: &[&'static str], ownerless: Vec<String>) {
+    pub(super) fn keep_findings(&self, warnings: &Warnings, ownerless: Vec<String>) {
         let mut ledger = self.ledger();
-        ledger.warnings = warnings.to_vec();
+        ledger.warnings.clone_from(warnings);
         ledger.stamps.change_day(|day| {
             day.has_warnings = !warnings.is_empty();
             day.ownerless = ownerless;
@@ -38,14 +38,13 @@ impl Batch {
     }
 
     /// Keeps the rows without an owner in mind until the next full pass. Rounds that ask the indexes can miss them.
-    pub(super) fn add_ownerless(&self, warnings: &[&'static str], mut tables: Vec<String>) {
+    pub(super) fn add_ownerless(&self, warnings: &Warnings, mut tables: Vec<String>) {
         let mut ledger = self.ledger();
         tables.retain(|table| !ledger.stamps.day().ownerless.contains(table));
         if tables.is_empty() {
             return;
         }
-        ledger.warnings.retain(|code| !warnings.contains(code));
-        ledger.warnings.extend(warnings);
+        ledger.warnings.extend(warnings.clone());
         ledger.stamps.change_day(|day| {
             day.has_warnings |= !warnings.is_empty();
             day.ownerless.extend(tables);
@@ -78,6 +77,7 @@ impl Batch {
     pub(super) fn end_pass(&self) {
         let mut ledger = self.ledger();
         if ledger.stamps.day().began_ms == self.seen.day_ms {
+            ledger.pass_ms = now_ms().saturating_sub(self.seen.start.time_ms);
             ledger.has_passed |= ledger.stamps.day().passed_ms.is_none();
             ledger
                 .stamps

@@ -12,14 +12,18 @@ use super::{
     stamps::{Stamp, Stamps},
 };
 
+/// Texts by their codes.
+pub(super) type Warnings = BTreeMap<&'static str, String>;
+
 #[derive(Clone, Default)]
 pub(super) struct SharedLedger(Arc<Mutex<Ledger>>);
 
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) stamps: Stamps,
-    /// Codes of the unaccepted warnings of the last full pass, if this process has made it.
-    pub(super) warnings: Vec<&'static str>,
+    /// Unaccepted warnings of the last full pass, if this process has made it, and the time that it took.
+    pub(super) warnings: Warnings,
+    pub(super) pass_ms: u64,
     /// Tenants whose rows differed although the slot had not marked them yet.
     pub(super) suspects: BTreeSet<String>,
     /// True from the end of a full pass until a round has reported it.

@@ -25,6 +25,7 @@ use crate::{
 };
 
 const HOUR_MS: u64 = 3_600_000;
+const RECHECK_MIN_MS: u64 = 10_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
 /// Time after which a continuous run tries again to end the trouble of an unchanged tenant.
 const RETRY_MS: u64 = 5 * 60_000;
@@ -253,9 +254,12 @@ impl Observation {
     pub(super) fn is_pass_due(&self) -> bool {
         let ledger = self.start.ledger.lock();
         let day = ledger.stamps.day();
+        // Only a pass shows that the cause of a warning has ended. Such passes take a twentieth of the time, unless they are long.
+        let pause_ms = (20 * ledger.pass_ms).clamp(RECHECK_MIN_MS, HOUR_MS);
         day.passed_ms.is_none_or(|passed_ms| {
             day.has_warnings
-                && (ledger.warnings.is_empty() || self.start.time_ms.abs_diff(passed_ms) >= HOUR_MS)
+                && (ledger.warnings.is_empty()
+                    || self.start.time_ms.abs_diff(passed_ms) >= pause_ms)
         })
     }
 
@@ -270,7 +274,8 @@ impl Observation {
             .filter(|stamp| stamp.settings == self.settings)
             .count();
         // Only the exports of all tenants show whether a pattern is still unused.
-        let is_unclear = ledger.warnings.is_empty() || ledger.warnings.contains(&"unused-pattern");
+        let is_unclear =
+            ledger.warnings.is_empty() || ledger.warnings.contains_key("unused-pattern");
         known * 2 > self.tenants.len() && !(ledger.stamps.day().has_warnings && is_unclear)
     }
 

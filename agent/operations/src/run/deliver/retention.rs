@@ -16,6 +16,7 @@ use delivery::{
     state::refill,
 };
 use holders::copies::{Records, Settings};
+use protocol::manifest::WarningKind;
 use snapshot::catalog;
 
 use super::turn::{Step, Turn};
@@ -83,10 +84,12 @@ impl<'a> Retention<'a> {
             return;
         }
         turn.next = Step::Done;
-        let warnings = turn.warnings.iter().filter(|one| one.is_serious).count() as u64;
+        // The rules themselves keep the delivery from before a tenant's rows have strayed.
+        let is_of_strays = |code| turn.has_strays && code == WarningKind::Unowned.code();
+        let mut warnings = turn.warnings.iter();
         let lacks_data = self.premises.knowledge == Knowledge::LacksData
-            || warnings > turn.stray_warnings.unwrap_or(0);
-        let has_orphans = self.premises.has_orphans || turn.stray_warnings.is_some();
+            || warnings.any(|one| one.is_serious && !is_of_strays(one.code));
+        let has_orphans = self.premises.has_orphans || turn.has_strays;
         if lacks_data && self.plan.every.is_none() {
             return;
         }
@@ -214,7 +217,7 @@ impl<'a> Retention<'a> {
         let text = "no `--files` pattern matches a file, so its old snapshots stay";
         let record = tenant.plan(&self.plan.name);
         let failure = record.and_then(|record| record.attempt.as_ref()?.failure.as_ref());
-        if failure.is_some_and(|failure| failure.cause == Cause::Incomplete) {
+        if failure.is_some_and(|failure| failure.cause.is_doubt()) {
             session.warn("unused-pattern", text)?;
         } else {
             session.caution("unused-pattern", text)?;

@@ -60,7 +60,7 @@ impl Round<'_> {
             let record = turn.tenant.plan(&plan.name);
             let failure = record.and_then(|record| record.attempt.as_ref()?.failure.as_ref());
             !turn.tenant.is_leaving
-                && failure.is_none_or(|one| !matches!(one.cause, Cause::Incomplete | Cause::Forget))
+                && failure.is_none_or(|one| !one.cause.is_doubt() && one.cause != Cause::Forget)
         };
         is_run(plan)
             && !plan.export.tenant.only.is_empty()
@@ -106,7 +106,7 @@ impl Round<'_> {
         let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
         pass.late = self.late_pass();
         // After a warning about the whole database, each tenant can lack data.
-        self.tally.common_warnings = session.reporter.unaccepted_codes();
+        self.tally.common_warnings = session.reporter.unaccepted();
         let common = |kind| {
             divided
                 .map(|one| one.common_warnings(kind))
@@ -116,7 +116,8 @@ impl Round<'_> {
         self.tally.hidden = common(WarningKind::HiddenObjects);
         if let Some(batch) = batch {
             batch.assign(&mut self.turns);
-            self.tally.common_warnings.extend(batch.earlier_warnings());
+            let own = mem::replace(&mut self.tally.common_warnings, batch.earlier_warnings());
+            self.tally.common_warnings.extend(own);
             if pass.late.is_none() {
                 self.check_late();
             }
@@ -139,16 +140,10 @@ impl Round<'_> {
         pass.common_warnings = self
             .tally
             .common_warnings
-            .iter()
+            .keys()
             .map(ToString::to_string)
             .collect();
-        pass.retention.premises.has_orphans = batch.is_some()
-            && pass.has_warnings()
-            && self
-                .tally
-                .common_warnings
-                .iter()
-                .all(|code| *code == WarningKind::Unowned.code());
+        pass.retention.premises.has_orphans = batch.is_some() && self.tally.has_only_unowned();
         if pass.has_warnings() && !pass.retention.premises.has_orphans {
             pass.retention.premises.knowledge = Knowledge::LacksData;
         } else if !may_see_all {
@@ -166,15 +161,13 @@ impl Round<'_> {
             && self.attempts.as_ref().is_none_or(Attempts::is_empty);
         pass.retention.premises.knowledge = Knowledge::Partial;
         if let Some(divided) = divided.filter(|_| has_seen_all) {
-            let before = session.reporter.unaccepted_warnings();
             divided.warn_of_unused(session, pass.retention.has_files())?;
-            pass.retention.premises.knowledge = if session.reporter.unaccepted_warnings() == before
-            {
-                Knowledge::Complete
-            } else {
-                self.tally.common_warnings.push("unused-pattern");
-                Knowledge::LacksData
+            let unused = session.reporter.unaccepted().remove_entry("unused-pattern");
+            pass.retention.premises.knowledge = match unused {
+                Some(_) => Knowledge::LacksData,
+                None => Knowledge::Complete,
             };
+            self.tally.common_warnings.extend(unused);
         }
         self.serve_turns(&pass, on_event)?;
         if let Some((batch, divided)) = full_pass {

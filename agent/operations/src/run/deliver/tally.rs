@@ -3,6 +3,7 @@
 use std::{mem, sync::atomic::Ordering};
 
 use delivery::roster::{self, Attempt, Cause, Roster};
+use protocol::manifest::WarningKind;
 use snapshot::clock::now_ms;
 
 use super::{
@@ -10,7 +11,9 @@ use super::{
     alike::Alike,
     batch::CHANGE_MISSED,
     failure::Failure,
-    is_run, report,
+    is_run,
+    ledger::Warnings,
+    report,
     turn::{Step, Turn},
 };
 use crate::{
@@ -30,8 +33,8 @@ pub(super) struct Tally<'a> {
     plan: &'a Plan,
     pub(super) roster: Roster,
     pub(super) summary: Summary,
-    /// Codes of the warnings that concern all tenants, and that the plan does not accept.
-    pub(super) common_warnings: Vec<&'static str>,
+    /// Warnings that concern all tenants, and that the plan does not accept.
+    pub(super) common_warnings: Warnings,
     /// Texts of the warnings about open decisions that concern all tenants.
     pub(super) undecided: Vec<String>,
     /// Text of the warning about objects that the account cannot see.
@@ -59,7 +62,7 @@ impl<'a> Tally<'a> {
                 dry_run: plan.export.dry_run,
                 ..Summary::default()
             },
-            common_warnings: Vec::new(),
+            common_warnings: Warnings::new(),
             undecided: Vec::new(),
             hidden: Vec::new(),
             has_earlier_deliveries: false,
@@ -85,7 +88,9 @@ impl<'a> Tally<'a> {
         }
         for warning in warnings {
             // The round has said this once for all tenants.
-            if self.hidden.contains(&warning.text) && self.common_warnings.contains(&warning.code) {
+            if self.hidden.contains(&warning.text)
+                && self.common_warnings.contains_key(warning.code)
+            {
                 continue;
             }
             if self.undecided.contains(&warning.text) {
@@ -176,6 +181,13 @@ impl<'a> Tally<'a> {
         Some(failed.with_more_hints(&again))
     }
 
+    /// Returns true if rows without a tenant are all that is wrong with the database.
+    pub(super) fn has_only_unowned(&self) -> bool {
+        self.common_warnings
+            .keys()
+            .eq([&WarningKind::Unowned.code()])
+    }
+
     pub(super) fn has_recorded_failures(&self) -> bool {
         self.unrecorded.is_none() && (self.has_failed_attempts || !self.failures.is_empty())
     }
@@ -255,14 +267,26 @@ impl<'a> Tally<'a> {
     fn incomplete(&self, turn: &Turn) -> Option<roster::Failure> {
         let (code, text) = match turn.unaccepted() {
             Some(warning) => (warning.code, warning.text.clone()),
-            None if turn.position.is_some() && self.common_warnings.contains(&UNDECIDED) => {
+            None if turn.position.is_some() && self.common_warnings.contains_key(UNDECIDED) => {
                 (UNDECIDED, first_few(self.undecided.iter().cloned()))
             }
             None => {
-                let code = *turn.position.and(self.common_warnings.first())?;
-                (code, format!("the run gave the warning {code}"))
+                let all = self.common_warnings.iter();
+                let first = all.min_by_key(|(code, _)| **code == WarningKind::Unowned.code());
+                let (code, text) = turn.position.and(first)?;
+                (*code, text.clone())
             }
         };
+        if turn.unaccepted().is_none() && self.has_only_unowned() {
+            return Some(roster::Failure {
+                cause: Cause::Unowned,
+                text,
+                hint: Some(
+                    "correct or delete these rows, or say whose they are with `missing` in the map"
+                        .to_owned(),
+                ),
+            });
+        }
         if code == CHANGE_MISSED {
             let hint = format!(
                 "unless the file system has hidden a write, report this as a bug; `souverain run {} --only {}` ends the alarm",

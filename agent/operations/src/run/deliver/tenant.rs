@@ -271,7 +271,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             .batch
             .is_some_and(|batch| batch.has_missed_file(divided, turn));
         turn.lacks_files = export.missing_files.has_any;
-        turn.stray_warnings = export.stray_warnings;
+        turn.has_strays = export.has_strays;
         turn.large_loss.clone_from(&export.missing_files.large_loss);
         turn.has_accepted_loss = export.missing_files.are_accepted;
         self.retention.count(turn);

@@ -40,8 +40,8 @@ pub(super) struct Turn {
     pub(super) has_missed_file: bool,
     /// True if its delivery lacks files, so that it forgets nothing.
     pub(super) lacks_files: bool,
-    /// See [`crate::export::TenantExport::stray_warnings`].
-    pub(super) stray_warnings: Option<u64>,
+    /// See [`crate::export::TenantExport::has_strays`].
+    pub(super) has_strays: bool,
     /// Describes these files, if they are so many that the operator must look.
     pub(super) large_loss: Option<String>,
     /// True if the operator has accepted each loss of its files.
@@ -81,7 +81,7 @@ impl Turn {
             file_hash: None,
             has_missed_file: false,
             lacks_files: false,
-            stray_warnings: None,
+            has_strays: false,
             large_loss: None,
             has_accepted_loss: false,
             warnings: Vec::new(),

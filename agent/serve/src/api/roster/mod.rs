@@ -76,12 +76,8 @@ fn conceal(status: &mut TenantStatus) {
 
 fn group_of_one(status: &TenantStatus) -> Option<Group> {
     Some(Group {
-        cause: status.cause?,
-        plan: status.plan.clone(),
-        severity: status.severity,
-        tenants: vec![status.tenant.name.clone()],
         text: format!("{}: {}", status.tenant.name, status.text),
-        hint: status.hint.clone().unwrap_or_default(),
+        ..Group::of(status.cause?, &[status])
     })
 }
 

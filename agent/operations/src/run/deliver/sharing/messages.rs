@@ -78,7 +78,7 @@ pub(super) struct TurnResult {
     file_hash: Option<FileHash>,
     has_missed_file: bool,
     lacks_files: bool,
-    stray_warnings: Option<u64>,
+    has_strays: bool,
     large_loss: Option<String>,
     has_accepted_loss: bool,
     /// Code, text and seriousness of each.
@@ -151,7 +151,7 @@ impl TurnResult {
             file_hash,
             has_missed_file,
             lacks_files,
-            stray_warnings,
+            has_strays,
             large_loss,
             has_accepted_loss,
             warnings,
@@ -180,7 +180,7 @@ impl TurnResult {
             file_hash,
             has_missed_file,
             lacks_files,
-            stray_warnings,
+            has_strays,
             large_loss,
             has_accepted_loss,
             warnings: warnings
@@ -231,7 +231,7 @@ impl TurnResult {
         turn.file_hash = self.file_hash;
         turn.has_missed_file = self.has_missed_file;
         turn.lacks_files = self.lacks_files;
-        turn.stray_warnings = self.stray_warnings;
+        turn.has_strays = self.has_strays;
         turn.large_loss = self.large_loss;
         turn.has_accepted_loss = self.has_accepted_loss;
     }
