@@ -21,6 +21,7 @@ BARRED = {
     "store/tables": {"connectors", "rusqlite", "store", "tempfile", *RULES},
 }
 SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant|unmarked)\(|"(CREATE|ALTER) ')
+PURE = {("delivery", "rules"), ("delivery", "subscription", "findings")}
 IMPURE = re.compile(r"\b(fs|net|clock|store|files)::|\b(Path|PathBuf|Home)\b|::(now|system)\(")
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
 # The folders `csv` and `json` also have readers of these formats, which everybody may use.
@@ -119,7 +120,7 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
         yield "handles SQL: ask tables::schema instead"
     if crate == "tables" and starts & {("std", name) for name in ("env", "fs", "net", "process")}:
         yield "uses files, sockets or processes: leave that to a connector"
-    if (crate, folder) == ("delivery", "rules") and IMPURE.search(code):
+    if module[: 2 + (folder != "rules")] in PURE and IMPURE.search(code):
         yield "uses files, sockets or clocks: pass their results as arguments"
 
 

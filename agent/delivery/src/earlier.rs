@@ -17,6 +17,7 @@ use crate::{
     DeliveryError,
     client::{Client, unexpected},
     format::wire::{Answer, Ask, Refusal},
+    rules::Gap,
     subscription::Subscription,
 };
 
@@ -67,11 +68,9 @@ pub fn want<E: From<DeliveryError>>(
         if capsule(client, delivery.root)?
             .is_some_and(|sealed| Capsule::open(identities.iter(), &sealed).is_ok())
         {
-            let passed = lacking
-                .iter()
-                .map(|one| one.seq)
-                .filter(|seq| *seq < subscription.handled);
-            subscription.mirrors.missed.extend(passed);
+            for passed in lacking.iter().filter(|one| one.seq < subscription.handled) {
+                subscription.arrivals.miss(passed, Gap::Open);
+            }
             subscription.mirrors.last_for_earlier_key = Some(end - 1);
             subscription.mirrors.untried.clear();
             if history.has_frequent() {

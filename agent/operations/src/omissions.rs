@@ -1,22 +1,17 @@
 //! Tells a tenant what its snapshot lacks.
 //!
 //! A *decision* of the operator gets a note, also while it is open. A *loss* gets a warning.
-//! A *gap* is neither: the manifest has it as a warning, which the tenant can accept.
 
 use std::collections::BTreeMap;
 
+use delivery::rules::Spared;
+pub use delivery::rules::is_loss;
 pub use protocol::manifest::{Omission, OmissionKind};
 
 use crate::{
     Error, Session,
     text::{Printable, first_few},
 };
-
-/// Returns true for data that is missing without an explanation.
-#[must_use]
-pub fn is_loss(omitted: &Omission) -> bool {
-    matches!(omitted.kind, OmissionKind::Files | OmissionKind::Other)
-}
 
 /// Returns a printable sentence with all items.
 #[must_use]
@@ -43,11 +38,10 @@ pub(crate) fn summarize<'a>(all: impl IntoIterator<Item = &'a Omission>) -> Vec<
         .collect()
 }
 
-pub(crate) fn is_gap(omitted: &Omission) -> bool {
-    matches!(
-        omitted.kind,
-        OmissionKind::HiddenObjects | OmissionKind::LostFolder | OmissionKind::OwnerlessFiles
-    )
+/// Lists the first few tables and sources that have lost data.
+pub(crate) fn names<'a>(losses: impl Iterator<Item = &'a Spared>) -> String {
+    let names: Vec<_> = losses.map(|loss| loss.part.name().to_owned()).collect();
+    first_few(names.into_iter())
 }
 
 /// Warns the reader of a snapshot.

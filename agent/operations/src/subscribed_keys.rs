@@ -160,7 +160,7 @@ fn has_fitting_key(session: &Session, home: &Home, subscription: &Subscription) 
         return home.default_recipients().ok()?.includes_any_of(&keys).ok();
     }
     // No server knows the recipients of this home.
-    let newest = subscription.received.values().max_by_key(|one| one.seq)?;
+    let newest = subscription.arrivals.last()?;
     let store = session.open_store_to_read("check the keys").ok()?;
     let opened = snapshot::open::open(&store, &newest.root.parse().ok()?, &keys, None);
     Some(!opened.is_err_and(|error| error.is_identity_missing()))

@@ -83,7 +83,10 @@ fn newest_comes_first_unless_rows_were_lost_on_the_way() {
     resume(&mut service, &acme);
     assert_eq!(cids(&sync(&acme)), [&*made[2], &*made[0], &*made[1]]);
     assert!(notes(&acme, "latest").ends_with("10:02"));
-    assert_eq!(subscription(&acme).received["nightly"].root, made[2]);
+    assert_eq!(
+        subscription(&acme).arrivals.last().map(|one| &one.root),
+        Some(&made[2])
+    );
 
     pause(&mut service);
     let good = round(&service, "01 10:03");
@@ -151,12 +154,9 @@ fn rules_spare_rows_that_came_and_went_while_the_node_was_away() {
         sync(&acme);
         pause(&mut service);
         assert!(acme.snapshot_cids().contains(&last), "{loss}");
-        assert!(
-            subscription(&acme)
-                .spared
-                .iter()
-                .any(|one| one.root == last)
-        );
+        let series = &subscription(&acme).arrivals.0["nightly"];
+        let mut spared = series.verdict.spared.iter();
+        assert!(spared.any(|one| series.arrival(one.seq).is_some_and(|one| one.root == last)));
     }
 }
 

@@ -124,7 +124,7 @@ fn node_takes_up_a_delivery_that_it_has_stored_without_opening_it() {
     // A program that cannot read the manifest leaves this state.
     let home = acme.path("home");
     for mut subscription in delivery::subscription::list(&home).expect("reads") {
-        subscription.received.clear();
+        subscription.arrivals.0.clear();
         subscription.save(&home).expect("writes");
     }
 

@@ -130,7 +130,7 @@ fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
     let held = delivery::subscription::list(&node.home())
         .expect("reads")
         .remove(0)
-        .received;
+        .arrivals;
     server.sqlite("app.db", CHANGE);
     at(&server, 0, "run live").succeeded();
     promise(&server, 1260);
@@ -140,7 +140,7 @@ fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
     let mut subscription = delivery::subscription::list(&node.home())
         .expect("reads")
         .remove(0);
-    subscription.received = held;
+    subscription.arrivals = held;
     subscription.save(&node.home()).expect("saves");
     at(&node, 50, "status").exited(1, "older than the 1260 seconds");
 }

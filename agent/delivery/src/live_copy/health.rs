@@ -2,17 +2,23 @@
 
 use std::path::Path;
 
+use jiff::Timestamp;
+use persons::ErasureList;
 use serde::Serialize;
 use snapshot::{clock::now_ms, home::Home};
+use store::{
+    backing::{Access, Wait},
+    file_lock::FileLock,
+};
 
-use super::{LiveCopies, Position, Positions, erasures_digest};
+use super::{LiveCopies, Lock, Position, Positions, erasures_digest};
 use crate::{
-    DeliveryError,
+    DeliveryError, TenantLog,
     subscription::{Problem, Subscription},
 };
 
-/// Time after which work that has neither succeeded nor failed raises an alert.
-const UNFINISHED_MAX_MS: u64 = 3_600_000;
+/// Time for which a copy may be behind, unless its plan has a short promise.
+const LAG_MAX_MS: u64 = 3_600_000;
 
 /// State of a live copy or of the command, for one plan.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -27,20 +33,36 @@ pub struct Health {
     pub cid: Option<String>,
     pub ok: bool,
     pub problem: Option<Problem>,
-    /// False if the problem ends by itself, or if its cause has another alert.
+    /// True if the copy only waits for the tenant's consent to a loss.
     #[serde(skip)]
-    pub needs_alert: bool,
+    pub is_waiting: bool,
+    /// Time until which the copy may be behind.
+    #[serde(skip)]
+    due_ms: u64,
 }
 
 /// Returns the states of the live copies of a subscription, and then those of its command. Asks no target.
 pub fn health(home: &Path, subscription: &Subscription) -> Result<Vec<Health>, DeliveryError> {
-    let live = LiveCopies::read(home, subscription)?;
     let mut all = Vec::new();
-    if live.is_empty() {
+    if LiveCopies::read(home, subscription)?.is_empty() {
         return Ok(all);
     }
+
+    // With this lock, work that has not ended was killed. Without it, the work goes on.
+    let turn = Lock::Turn.path(home, subscription)?;
+    let turn = FileLock::take(&turn, Access::Shared, Wait::Never);
+    let live = LiveCopies::read(home, subscription)?;
+    let erased = ErasureList::path(home)
+        .metadata()
+        .and_then(|file| file.modified());
     let judge = Judge {
         subscription,
+        history: subscription.history(home)?,
+        is_updating: matches!(turn, Ok(None)),
+        erased_ms: erased
+            .ok()
+            .and_then(|time| Timestamp::try_from(time).ok())
+            .map(|time| time.as_millisecond().cast_unsigned()),
         erasures: erasures_digest(&Home::open(home)?)?,
     };
     for copy in &live.copies {
@@ -51,7 +73,7 @@ pub fn health(home: &Path, subscription: &Subscription) -> Result<Vec<Health>, D
         ));
     }
     if let Some(command) = &live.after {
-        let plans = Vec::from_iter(subscription.received.keys().map(String::as_str));
+        let plans = subscription.arrivals.plans();
         all.extend(judge.each(None, &plans, &command.positions));
     }
     Ok(all)
@@ -67,27 +89,43 @@ impl Health {
         }
     }
 
-    fn with_problem(self, problem: Problem, needs_alert: bool) -> Self {
+    /// Takes a copy that is behind as healthy while it is within its promise.
+    #[must_use]
+    pub fn as_of(self, now_ms: u64) -> Self {
+        if now_ms >= self.due_ms {
+            return self;
+        }
         Self {
-            ok: false,
-            problem: Some(problem),
-            needs_alert,
+            ok: true,
+            problem: None,
             ..self
         }
     }
 
-    fn failing(self, what: &str, hint: &str, needs_alert: bool) -> Self {
+    fn with_problem(self, problem: Problem) -> Self {
+        Self {
+            ok: false,
+            problem: Some(problem),
+            ..self
+        }
+    }
+
+    fn failing(self, what: &str, hint: &str) -> Self {
         let problem = Problem {
             what: format!("the {} {what}", self.name()),
             hint: hint.to_owned(),
         };
-        self.with_problem(problem, needs_alert)
+        self.with_problem(problem)
     }
 }
 
 struct Judge<'a> {
     subscription: &'a Subscription,
+    history: TenantLog,
+    is_updating: bool,
     erasures: String,
+    /// Time at which the home has last got erasures.
+    erased_ms: Option<u64>,
 }
 
 impl Judge<'_> {
@@ -98,7 +136,7 @@ impl Judge<'_> {
             ok: true,
             ..Health::default()
         };
-        let arrived = Vec::from_iter(self.subscription.received.keys().map(String::as_str));
+        let arrived = self.subscription.arrivals.plans();
         if arrived.is_empty() {
             return vec![blank];
         }
@@ -107,11 +145,7 @@ impl Judge<'_> {
                 "`souverain subscribe --into TARGET --plan NAME` chooses one of: {}",
                 arrived.join(", ")
             );
-            return vec![blank.failing(
-                "follows a plan of which no delivery has arrived",
-                &hint,
-                true,
-            )];
+            return vec![blank.failing("follows a plan of which no delivery has arrived", &hint)];
         }
         let start = Position::default();
         let judge =
@@ -122,32 +156,55 @@ impl Judge<'_> {
     fn one(&self, mut health: Health, plan: &str, position: &Position) -> Health {
         health.plan = Some(plan.to_owned());
         health.cid = position.held.as_ref().map(|held| held.root.clone());
-        let good = self.subscription.good.get(plan).copied();
-        let newest = self.subscription.received.get(plan).map(|one| one.seq);
+        let good = self.subscription.arrivals.good(plan);
+        let newest = self.subscription.arrivals.newest(plan).map(|one| one.seq);
         let wanted = position.wanted(self.subscription, plan);
         if let Some(failure) = &position.failure {
-            health.with_problem(failure.clone(), true)
+            health.with_problem(failure.clone())
         } else if wanted.is_some_and(|seq| !position.is_at(seq, &self.erasures)) {
-            let is_stuck = position
-                .unfinished_ms
-                .is_some_and(|since| now_ms().saturating_sub(since) > UNFINISHED_MAX_MS);
+            // Edits are no matter of time.
+            if !position.is_edited {
+                health.due_ms = self.due_ms(plan, position).unwrap_or(0);
+            }
             health.failing(
                 "is behind the newest delivery or erasure",
                 "`souverain sync` catches up, and shows errors",
-                is_stuck,
             )
         } else if position.is_edited {
             let hint = "`souverain verify --live-copies --repair` overwrites the edits; without `--repair`, it lists them";
-            health.failing("was edited", hint, true)
+            health.failing("was edited", hint)
         } else if good < newest {
             let hint = "if that is intended, `souverain sync --accept-smaller` deletes this data from the live copies too; otherwise tell the operator";
-            health.failing(
-                "waits, because the newest delivery may lack data",
-                hint,
-                !self.subscription.is_smaller(),
-            )
+            health.is_waiting = true;
+            health.failing("waits, because the newest delivery may lack data", hint)
         } else {
             health
         }
+    }
+
+    /// Returns the time at which a copy that is behind breaks its promise. It has none if it was killed, or has never begun.
+    fn due_ms(&self, plan: &str, position: &Position) -> Option<u64> {
+        if !self.is_updating && (position.unfinished_ms.is_some() || position.held.is_none()) {
+            return None;
+        }
+
+        let held = position.held.as_ref();
+        let all = &self.history.deliveries;
+        let first_lacking = held.and_then(|held| {
+            all.iter()
+                .find(|one| one.plan == plan && one.seq > held.seq)
+        });
+        let delivered_ms = first_lacking.map(|one| {
+            let series = self.subscription.arrivals.0.get(plan);
+            let arrival = series.and_then(|series| series.arrival(one.seq));
+            arrival.map_or(one.time_ms, |arrival| arrival.time_ms)
+        });
+        let lacks_erasures = held.is_some_and(|held| held.erasures != self.erasures);
+        let erased_ms = self.erased_ms.filter(|_| lacks_erasures);
+
+        let times = [position.unfinished_ms, delivered_ms, erased_ms];
+        let since_ms = times.into_iter().flatten().fold(now_ms(), u64::min);
+        let short_ms = self.subscription.short_promise_ms(plan);
+        Some(since_ms.saturating_add(short_ms.unwrap_or(LAG_MAX_MS)))
     }
 }

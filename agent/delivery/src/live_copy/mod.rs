@@ -17,6 +17,7 @@ use snapshot::home::Home;
 pub use self::health::{Health, health};
 use crate::{
     DeliveryError, files,
+    rules::Arrival,
     subscription::{Problem, Subscription},
 };
 
@@ -129,20 +130,18 @@ impl LiveCopy {
     /// Returns the plans that the copy follows, and of which a delivery has arrived.
     #[must_use]
     pub fn plans<'a>(&self, subscription: &'a Subscription) -> Vec<&'a str> {
-        let arrived = &subscription.received;
-        let follows = |plan: &&str| match &self.plan {
-            Some(only) => only == plan,
-            None if self
-                .positions
-                .get(*plan)
-                .is_some_and(|one| one.left_out == Some(arrived[*plan].seq)) =>
-            {
-                false
+        let count = subscription.arrivals.all_newest().count();
+        let follows = |(plan, newest): &(&str, &Arrival)| {
+            let position = self.positions.get(*plan);
+            match &self.plan {
+                Some(only) => only == plan,
+                None if position.is_some_and(|one| one.left_out == Some(newest.seq)) => false,
+                // A single export has the tables of the plan beside it, and would never be updated.
+                None => !plan.is_empty() || count == 1 || position.is_some(),
             }
-            // A single export has the tables of the plan beside it, and would never be updated.
-            None => !plan.is_empty() || arrived.len() == 1 || self.positions.contains_key(*plan),
         };
-        arrived.keys().map(String::as_str).filter(follows).collect()
+        let followed = subscription.arrivals.all_newest().filter(follows);
+        followed.map(|(plan, _)| plan).collect()
     }
 }
 
@@ -162,8 +161,8 @@ impl Position {
     /// its loss does not go back.
     #[must_use]
     pub fn wanted(&self, subscription: &Subscription, plan: &str) -> Option<u64> {
-        let good = *subscription.good.get(plan)?;
-        let newest = subscription.received.get(plan).map(|one| one.seq);
+        let good = subscription.arrivals.good(plan)?;
+        let newest = subscription.arrivals.newest(plan).map(|one| one.seq);
         let held = self.held.as_ref().map(|held| held.seq);
         held.filter(|_| held <= newest).max(Some(good))
     }

@@ -2,7 +2,6 @@
 
 use std::{collections::HashSet, path::Path};
 
-use cid::Cid;
 use snapshot::catalog;
 use store::{Store, log::LogReader};
 
@@ -46,14 +45,12 @@ impl Subscription {
 
     /// Returns a test for the deliveries to which the state refers.
     fn names(&self) -> impl Fn(&Delivery) -> bool {
-        let mirrors = &self.mirrors;
-        let mut named = &mirrors.missed | &mirrors.lost;
-        named.extend(mirrors.sizes_after_gaps.keys());
-        named.extend(mirrors.receipts.iter().map(|(seq, _)| *seq));
-        named.extend(self.received.values().map(|one| one.seq));
-        named.extend(self.good.values());
-        let spared = self.spared.iter().filter_map(|one| one.root.parse().ok());
-        let spared: HashSet<Cid> = spared.collect();
-        move |one| named.contains(&one.seq) || spared.contains(&one.root)
+        let receipts = self.mirrors.receipts.iter();
+        let mut named: HashSet<u64> = receipts.map(|(seq, _)| *seq).collect();
+        for series in self.arrivals.0.values() {
+            named.extend(series.gaps.keys());
+            named.extend(series.arrivals.iter().map(|arrival| arrival.seq));
+        }
+        move |one| named.contains(&one.seq)
     }
 }

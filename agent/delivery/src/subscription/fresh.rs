@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use snapshot::clock::now_ms;
 
-use super::{Problem, Subscription};
+use super::{Subscription, Trouble};
 use crate::{
+    Finding,
     format::round::Freshness,
     periods::{OpenPromise, time},
 };
@@ -76,7 +77,7 @@ impl Subscription {
     #[must_use]
     pub fn has_unchecked_lapse(&self) -> bool {
         let mut dues = self.standing.fresh.values().map(|one| one.due(&one.newest));
-        dues.any(|due| due <= time(now_ms()) && !self.has_tried_since(due))
+        dues.any(|due| due <= time(now_ms()) && !self.has_tried_since(due, now_ms()))
     }
 
     /// Returns true if the last leaf speaks of a delivery after the first `size` entries.
@@ -90,10 +91,10 @@ impl Subscription {
 
     /// Returns the short promises of the plans whose promise in the log still holds, from their first arrival on.
     #[must_use]
-    pub fn short_promises(&self, open: &[OpenPromise]) -> Vec<ShortPromise> {
+    pub fn short_promises(&self, open: &[OpenPromise], now_ms: u64) -> Vec<ShortPromise> {
         let judged = open
             .iter()
-            .filter(|one| self.received.contains_key(&one.plan));
+            .filter(|one| self.arrivals.newest(&one.plan).is_some());
         let promises = judged.filter_map(|OpenPromise { plan, .. }| {
             let claims = self.standing.fresh.get(plan)?;
             let claim = self.counting(plan, claims);
@@ -105,11 +106,17 @@ impl Subscription {
                     .holds(plan, &claim)
                     .then(|| time(claim.stated.current_ms.min(claim.local_ms))),
                 due,
-                applies: (self.standing.agent_ms.is_some() || self.has_tried_since(due))
-                    && !self.may_be_idle(plan, &claims.newest),
+                applies: (self.standing.agent_ms.is_some() || self.has_tried_since(due, now_ms))
+                    && !self.may_be_idle(plan, &claims.newest, now_ms),
             })
         });
         promises.collect()
+    }
+
+    /// Returns the age that the short promise of a plan allows.
+    pub(crate) fn short_promise_ms(&self, plan: &str) -> Option<u64> {
+        let stated = self.standing.fresh.get(plan)?.newest.stated;
+        Some(stated.max_age_s.saturating_mul(1000))
     }
 
     /// Adds the claim of a new leaf to the earlier ones.
@@ -127,14 +134,14 @@ impl Subscription {
     }
 
     /// Says that a short promise has passed. Blames the operator only if its server, at a later time, had nothing newer.
-    pub(super) fn staleness(&self, open: &[OpenPromise]) -> Option<Problem> {
-        let mut promises = self.short_promises(open).into_iter();
+    pub(super) fn staleness(&self, open: &[OpenPromise], now_ms: u64) -> Option<Finding<Trouble>> {
+        let mut promises = self.short_promises(open, now_ms).into_iter();
         let ShortPromise {
             plan,
             max_age_s,
             due,
             ..
-        } = promises.find(|one| one.applies && one.due <= time(now_ms()))?;
+        } = promises.find(|one| one.applies && one.due <= time(now_ms))?;
         let what = format!(
             "since {due}, the copy for {} is older than the {max_age_s} seconds that the plan {plan} promises",
             self.tenant
@@ -142,7 +149,7 @@ impl Subscription {
         let has_asked = self
             .standing
             .last
-            .is_some_and(|sight| sight.time_ms <= now_ms() && time(sight.time_ms) >= due);
+            .is_some_and(|sight| sight.time_ms <= now_ms && time(sight.time_ms) >= due);
         let has_all = self.holds(&plan, &self.standing.fresh.get(&plan)?.newest);
         let (cause, hint) = match &self.error {
             error if !self.has_server() => (
@@ -159,7 +166,7 @@ impl Subscription {
                 "the operator's rounds have no later state",
                 "ask the operator; `souverain sync` checks its next round",
             ),
-            None if self.has_tried_since(due) => (
+            None if self.has_tried_since(due, now_ms) => (
                 "the server has answered, but has proven no later state, as after a restore",
                 "ask the operator; `souverain sync` checks its next round",
             ),
@@ -168,14 +175,16 @@ impl Subscription {
                 "`souverain sync` asks the server now, and `souverain agent run` follows each round",
             ),
         };
-        Some(Problem {
-            what: format!("{what}: {cause}"),
-            hint: hint.to_owned(),
+        Some(Finding {
+            plan: Some(plan),
+            since: Some(due),
+            ..Finding::new(Trouble::Overdue, format!("{what}: {cause}"), hint)
+                .with_command(&["sync"])
         })
     }
 
     /// Returns true if the node has only mirrors, and they show no fault. The mirror of an idle tenant gets only one round a day.
-    fn may_be_idle(&self, plan: &str, newest: &Claim) -> bool {
+    fn may_be_idle(&self, plan: &str, newest: &Claim, now_ms: u64) -> bool {
         let attempt_ms = self.standing.attempt_ms.unwrap_or(0);
         let is_recent = |time_ms: u64, at_ms: u64| {
             at_ms.saturating_sub(time_ms) / 1000 <= newest.stated.max_age_s
@@ -185,7 +194,7 @@ impl Subscription {
             .lapsed_ms
             .is_some_and(|round_ms| is_recent(round_ms, attempt_ms));
         let has_stopped = self.standing.agent_ms.is_some()
-            && !is_recent(attempt_ms.saturating_add(MIRROR_POLL_MAX_MS), now_ms());
+            && !is_recent(attempt_ms.saturating_add(MIRROR_POLL_MAX_MS), now_ms);
         !self.has_server()
             && self.error.is_none()
             && self.holds(plan, newest)
@@ -193,10 +202,10 @@ impl Subscription {
             && !has_stopped
     }
 
-    fn has_tried_since(&self, due: Timestamp) -> bool {
+    fn has_tried_since(&self, due: Timestamp, now_ms: u64) -> bool {
         self.standing
             .attempt_ms
-            .is_some_and(|attempt_ms| attempt_ms <= now_ms() && time(attempt_ms) >= due)
+            .is_some_and(|attempt_ms| attempt_ms <= now_ms && time(attempt_ms) >= due)
     }
 
     fn counting(&self, plan: &str, claims: &Claims) -> Claim {
@@ -208,8 +217,8 @@ impl Subscription {
     }
 
     fn holds(&self, plan: &str, claim: &Claim) -> bool {
-        self.received
-            .get(plan)
+        self.arrivals
+            .newest(plan)
             .is_some_and(|one| one.seq >= claim.delivery)
     }
 }

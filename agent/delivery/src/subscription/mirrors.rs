@@ -1,19 +1,12 @@
 //! The mirrors of a subscription, and the work that their deliveries leave for the server.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    path::PathBuf,
-};
+use std::{collections::BTreeSet, fmt, path::PathBuf};
 
 use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
 
 use super::Subscription;
-use crate::{Fingerprint, rules::Delivery};
-
-/// Names of the sources of a delivery, with their sizes in bytes.
-pub type Sizes = Vec<(String, u64)>;
+use crate::Fingerprint;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -31,17 +24,6 @@ pub struct Mirrors {
     pub untried: BTreeSet<PathBuf>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
-    /// Indexes of the deliveries that one source lacked, or that are for an earlier key, until they arrive or no source has them.
-    pub missed: BTreeSet<u64>,
-    /// Indexes of the older deliveries that no source had, and that are not thinned. A new mirror is asked for them.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub lost: BTreeSet<u64>,
-    /// Indexes of the missed deliveries that have arrived after the tenant accepted their gap. The consent does not cover their data.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub unaccepted: BTreeSet<u64>,
-    /// Sizes of the first deliveries after each gap, by their indexes.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub sizes_after_gaps: BTreeMap<u64, Sizes>,
     /// Digest of the list of erasures that the home keeps for other nodes.
     pub erasures: Option<String>,
     /// Subscribers that were confirmed in this home, and so may use it as a mirror.
@@ -75,18 +57,8 @@ impl Mirrors {
 impl Subscription {
     /// Returns the name under which the catalog groups the deliveries of a plan.
     #[must_use]
-    pub fn series(&self, delivery: &Delivery) -> String {
-        format!("{}\0{}", self.origin(), delivery.plan)
-    }
-
-    /// Records the outcome of asking for a delivery. A missed one stays wanted, because the server or a mirror can still get or have it.
-    pub fn move_past(&mut self, delivery: &Delivery, is_missed: bool) {
-        self.handled = self.handled.max(delivery.seq + 1);
-        if is_missed {
-            self.mirrors.missed.insert(delivery.seq);
-        } else {
-            self.mirrors.missed.remove(&delivery.seq);
-        }
+    pub fn series(&self, plan: &str) -> String {
+        format!("{}\0{plan}", self.origin())
     }
 }
 

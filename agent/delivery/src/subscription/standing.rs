@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, path::Path};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Problem, fresh::Claims};
-use crate::{DeliveryError, format::round::Summary, periods::time, replica::Replica};
+use super::{Trouble, fresh::Claims};
+use crate::{DeliveryError, Finding, format::round::Summary, periods::time, replica::Replica};
 
 /// Result of the checks so far. Times are by the clock of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,23 +89,22 @@ impl Standing {
         (self.is_held && self.fault.is_none()).then(|| format!("the server says that it was restored, and shows no round with the deliveries for {tenant} since {}", time(since.time_ms)))
     }
 
-    pub fn fork_problem(&self, home: &Path) -> Result<Option<Problem>, DeliveryError> {
-        Ok(self.forked(home)?.map(|origin| Problem {
-what: "the operator's log of rounds is forked: it signed two different histories"
-                    .to_owned(),
-                hint: format!(
-                    "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
-                ),
-            }))
-    }
-
-    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
-        if let Some(problem) = self.fork_problem(home)? {
-            return Ok(Some(problem));
+    /// Describes a fault of the rounds. `forked` is the result of [`Standing::forked`].
+    #[must_use]
+    pub fn finding(&self, tenant: &str, forked: Option<&str>) -> Option<Finding<Trouble>> {
+        if let Some(origin) = forked {
+            let text = "the operator's log of rounds is forked: it signed two different histories";
+            let hint = format!(
+                "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
+            );
+            return Some(Finding::new(Trouble::RoundsForked, text, hint));
         }
-        Ok(self.fault.as_ref().map(|fault| Problem {
-            what: format!("the operator's auditors do not see the true log of {tenant}: {fault}"),
-            hint: "deliveries still arrive. Tell the operator and its auditors; a correct round ends this alarm".to_owned(),
-        }))
+
+        let fault = self.fault.as_ref()?;
+        Some(Finding::new(
+            Trouble::FalseRound,
+            format!("the operator's auditors do not see the true log of {tenant}: {fault}"),
+            "deliveries still arrive. Tell the operator and its auditors; a correct round ends this alarm",
+        ))
     }
 }

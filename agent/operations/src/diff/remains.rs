@@ -1,5 +1,6 @@
 //! Measures how much of a table or a source is unchanged in another snapshot. Sizes cannot tell that, because new data can have the same.
 
+use delivery::{Table, rules::Part};
 use protocol::manifest::{Stream, StreamKind};
 use snapshot::{
     blocks::Blocks,
@@ -9,12 +10,6 @@ use snapshot::{
 
 use super::rows::RowCounter;
 use crate::{Error, Session};
-
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Part<'a> {
-    Table(&'a str),
-    Source(&'a str),
-}
 
 /// Amounts in rows, or in bytes for files.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,7 +24,7 @@ pub(crate) fn measure(
     session: &Session,
     blocks: &dyn Blocks,
     snapshots: &[OpenSnapshot; 2],
-    part: Part<'_>,
+    part: &Part,
 ) -> Result<Option<Remains>, Error> {
     let [first, second] = snapshots;
     let mut counter = RowCounter::new(session, blocks, snapshots);
@@ -37,8 +32,8 @@ pub(crate) fn measure(
     let mut found = None;
     for old in &first.manifest.streams {
         let is_wanted = match (part, old.meta.kind) {
-            (Part::Table(name), StreamKind::Table) => {
-                old.meta.name == name || counter.recorded_name(0, old)? == name
+            (Part::Table(Table { name, .. }), StreamKind::Table) => {
+                old.meta.name == *name || counter.recorded_name(0, old)? == *name
             }
             (Part::Source(name), StreamKind::Table | StreamKind::Tree) => {
                 source_of(first, old) == name

@@ -75,7 +75,7 @@ fn with_copy<T>(
     };
     work(&copy).map_err(|error| match error {
         LiveError::Losses(losses) => refuse(target, &losses),
-        LiveError::Taken { .. } if subscription.received.len() > 1 => convert(error)
+        LiveError::Taken { .. } if subscription.arrivals.plans().len() > 1 => convert(error)
             .with_code(ErrorCode::TargetExists)
             .with_more_hints(&format!(
                 "if two plans deliver the same tables, `{} --plan NAME` follows only one",

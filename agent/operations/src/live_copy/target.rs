@@ -67,7 +67,7 @@ impl<'a> Deliveries<'a> {
 
     pub(super) fn wanted(&self, plan: &str, position: &Position) -> Option<&Delivery> {
         let seq = position.wanted(self.subscription, plan)?;
-        self.history.deliveries.iter().rfind(|one| one.seq == seq)
+        self.history.delivery(seq)
     }
 
     /// Returns true if the operator still promises deliveries of a plan.

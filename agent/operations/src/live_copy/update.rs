@@ -55,7 +55,7 @@ pub(crate) fn update(
         }
     }
     drop(state);
-    for plan in subscription.received.keys() {
+    for plan in subscription.arrivals.plans() {
         let done = after::run(deliveries, &live, plan);
         session.stop_if_interrupted()?;
         keep_first(session, &mut first, done)?;
@@ -174,7 +174,7 @@ impl<'a> Writer<'a> {
                 "{} does without the ended plan {}, whose tables are taken",
                 target.copy.target, target.plan
             )));
-            let left_out = subscription.received.get(target.plan).map(|one| one.seq);
+            let left_out = subscription.arrivals.newest(target.plan).map(|one| one.seq);
             return self.record(|position| {
                 *position = Position {
                     left_out,

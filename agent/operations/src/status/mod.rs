@@ -2,7 +2,9 @@
 
 mod copies;
 mod exports;
+mod findings;
 mod held;
+mod node;
 mod scrub;
 mod server;
 mod subscriptions;
@@ -13,6 +15,7 @@ mod witnessed;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
+use delivery::{Severity, roster::Cause};
 use jiff::{Timestamp, tz::TimeZone};
 use snapshot::{
     catalog::{self, SourceId},
@@ -21,7 +24,7 @@ use snapshot::{
 };
 use store::{Store, free_space};
 
-use self::{copies::Copies, exports::Export};
+use self::{copies::Copies, exports::Export, findings::Findings};
 use crate::{
     Error, Session,
     erased_keys::{self, Unconfirmed},
@@ -38,7 +41,9 @@ pub use holders::copies::CopyState;
 pub use self::{
     copies::HeldCopy,
     exports::LastTimes,
+    findings::Finding,
     held::{Held, Unreadable},
+    node::Node,
     server::StateCopy,
     subscriptions::Subscribed,
     tenants::{TenantProblem, TenantState, Tenants},
@@ -141,6 +146,8 @@ pub struct Report {
     pub free_bytes: u64,
     /// Most important problem, with a hint. `None` if all is well.
     pub problem: Option<Error>,
+    /// All causes, with the most important one first.
+    pub findings: Vec<Finding>,
     pub(crate) concerns: Vec<subscriptions::Concern>,
 }
 
@@ -175,10 +182,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         groups = hosted.groups(&options.plans);
         on_event(Event::Tenants(&Tenants::of(hosted, &groups)?))?;
         hold_error = server::report(home.path(), hosted, on_event)?;
-        if groups
-            .iter()
-            .any(|group| group.cause == delivery::roster::Cause::Rollback)
-        {
+        if groups.iter().any(|group| group.cause == Cause::Rollback) {
             session.note(undone_by_restore());
         }
         hosted
@@ -188,12 +192,12 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .for_each(|note| session.note(note));
     }
     let mut concerns = Vec::new();
-    let delivery_error = if options.plans.is_empty() {
-        let subscribed = subscriptions::report(session, &home, &mut concerns, on_event)?;
-        subscribed.or(watched::report(home.path(), on_event).unwrap_or_else(Some))
-    } else {
-        None
-    };
+    let mut subscribed = Findings::default();
+    if options.plans.is_empty() {
+        subscriptions::report(session, &home, &mut subscribed, &mut concerns, on_event)?;
+        let watched = watched::report(home.path(), on_event).unwrap_or_else(Some);
+        subscribed.add_error("watched", watched);
+    }
     let fork_error = if options.plans.is_empty() || hosted.is_some() {
         witnessed::report(session, home.path(), on_event).unwrap_or_else(Some)
     } else {
@@ -210,23 +214,46 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     for member in erased_keys::unconfirmed(&home)? {
         on_event(Event::Unconfirmed(&member))?;
     }
-    let problem = failing.first().map(|(first, problem)| {
-        explain(
-            session,
-            first,
-            problem,
-            failing.len() - 1,
-            held_error.is_some(),
-        )
-    });
+
+    // The cause of a tenant says more than the failure of its run, which says more than a passed promise.
+    let mut found = Findings::default();
+    let (overdue, others): (Vec<_>, Vec<_>) = groups
+        .into_iter()
+        .partition(|group| group.cause == Cause::Overdue || group.severity != Severity::Problem);
+    for group in others {
+        found.add(group.clone().with_cause(group.cause.name()));
+    }
+    for (subject, problem) in &failing {
+        let is_explained = matches!(problem, Problem::RunFailed(_))
+            && subject
+                .last_run
+                .as_ref()
+                .is_some_and(|run| run.is_of_tenants);
+        if !is_explained || found.error.is_none() {
+            let error = explain(
+                session,
+                subject,
+                problem,
+                failing.len() - 1,
+                held_error.is_some(),
+            );
+            found.add_error("plan", Some(error));
+        }
+    }
+    for group in overdue {
+        found.add(group.clone().with_cause(group.cause.name()));
+    }
+    found.add_error("rounds", hold_error);
+    found.all.extend(subscribed.all);
+    found.error = found.error.or(subscribed.error);
+    found.add_error("forked", fork_error);
+    found.add_error("held", held_error);
+    found.add_error("copy", copy_error);
+
     Ok(Report {
         free_bytes: free_space(home.path()),
-        problem: tenants::first_problem(&groups, problem)
-            .or(hold_error)
-            .or(delivery_error)
-            .or(fork_error)
-            .or(held_error)
-            .or(copy_error),
+        problem: found.error,
+        findings: found.all,
         concerns,
     })
 }

@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 
 use delivery::{
-    Fingerprint, live_copy,
+    Fingerprint, TenantLog,
     periods::{OpenPromise, time},
-    subscription::{self, Health, Problem, ShortPromise, Spared, Subscription},
+    rules::Series,
+    subscription::{self, ShortPromise, Subscription},
 };
 use jiff::Timestamp;
 use protocol::manifest::Omission;
 use serde::Serialize;
 use snapshot::{catalog, clock, home::Home};
 
-use super::{Event, OnEvent};
+use super::{Event, Node, OnEvent, findings::Findings};
 use crate::{
     Error, Session,
-    forget::subscribed::heir,
     omissions::{self},
     subscribed_keys,
-    text::{Printable, first_few},
+    text::Printable,
 };
 
 #[derive(Clone, Debug, Serialize)]
@@ -65,14 +65,13 @@ pub(crate) struct Concern {
     pub(crate) text: String,
 }
 
-/// Reports each subscription, and returns the first problem.
 pub(super) fn report(
     session: &Session,
     home: &Home,
+    found: &mut Findings,
     concerns: &mut Vec<Concern>,
     on_event: OnEvent<'_>,
-) -> Result<Option<Error>, Error> {
-    let mut first = None;
+) -> Result<(), Error> {
     for subscription in subscription::list(home.path())? {
         let mut remember = |code: &str, text: &str| {
             let cause = format!("{code} {}", subscription.fingerprint);
@@ -86,40 +85,30 @@ pub(super) fn report(
         if let Some(text) = subscribed_keys::unusable_identity(session, home, &subscription) {
             warn("identity-unusable", &text)?;
         }
-        let mut health = subscription.health(home.path())?;
-        let copies = live_copy::health(home.path(), &subscription)?;
-        let lacking = lacking_data(&subscription, &health);
-        let of_copy = copies.iter().find_map(|copy| copy.problem.clone());
-        // The hint of a copy that waits says what consent deletes.
-        let of_data = match (of_copy, lacking) {
-            (Some(copy), Some(lacking)) => Some(Problem {
-                what: format!("{}; {}", copy.what, lacking.what),
-                hint: copy.hint,
-            }),
-            (copy, lacking) => copy.or(lacking),
-        };
-        health.problem = health.problem.or(of_data);
-        let short_promises = subscription.short_promises(&health.promises);
-        let newest = subscription.received.values().max_by_key(|one| one.seq);
+        let node = Node::read(home.path(), &subscription)?;
+        let promises = subscription.promises(&node.log);
+        let short_promises = subscription.short_promises(&promises, clock::now_ms());
+        let skipped = skipped(&subscription, &node.log, &promises);
+        let newest = subscription.arrivals.last();
         on_event(Event::Subscription(&Subscribed {
             tenant: subscription.tenant.clone(),
             fingerprint: subscription.fingerprint,
-            ok: health.problem.is_none(),
+            ok: node.findings.is_empty(),
             pending: subscription.is_pending,
-            forked: health.is_forked,
-            left: health.has_left,
+            forked: node.is_forked,
+            left: node.log.left.is_some(),
             cid: newest.map(|one| one.root.clone()),
             received: newest.map(|one| time(one.time_ms)),
             checked: subscription.checked_ms.map(time),
             short_promises: short_promises.clone(),
-            promises: health.promises,
+            promises,
             error: subscription.error.clone(),
             rounds_key: subscription.standing.log.clone(),
             label: subscription.standing.label.clone(),
             round: subscription.standing.round,
-            problem: health.problem.as_ref().map(|one| one.what.clone()),
-            omissions: health.omissions.clone(),
-            skipped: health.skipped.clone(),
+            problem: node.findings.first().map(|one| one.text.clone()),
+            omissions: node.omissions.clone(),
+            skipped: skipped.clone(),
             mirrors: subscription
                 .mirrors
                 .places
@@ -127,7 +116,7 @@ pub(super) fn report(
                 .map(ToString::to_string)
                 .collect(),
         }))?;
-        for copy in &copies {
+        for copy in &node.copies {
             on_event(Event::LiveCopy(copy))?;
         }
         for mirror in &subscription.mirrors.places {
@@ -154,106 +143,104 @@ pub(super) fn report(
         if let Some(text) = subscription.standing.delay(&subscription.tenant) {
             session.caution("round-unproven", Printable(&text))?;
         }
-        for plan in &health.skipped {
+        for plan in &skipped {
             let text = format!(
                 "this home lacks the newest delivery of the plan {plan} for {}; `souverain sync` asks again, and the operator can make a new one",
                 subscription.tenant
             );
             warn("delivery-skipped", &text)?;
         }
-        if let Some(first) = omissions::summarize(&health.omissions).first() {
+        if let Some(first) = omissions::summarize(&node.omissions).first() {
             session.note(format!(
                 "in the newest delivery for {}, {first}; `souverain show CID` lists all that is left out",
                 Printable(&subscription.tenant)
             ));
         }
-        if let Some(text) = earlier_loss(session, home, &subscription)? {
+        if let Some(text) = earlier_loss(session, &subscription, &node.log)? {
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
         }
-        if let Some(text) = open_gaps(home, &subscription)? {
+        if let Some(text) = open_gaps(&subscription, &node.log) {
             session.note(Printable(&text));
         }
-        if !health.has_left && !subscription.keys.are_wrong() {
+        if node.log.left.is_none() && !subscription.keys.are_wrong() {
             subscribed_keys::warn(session, home, &subscription)?;
         }
-        first = first.or(health.problem);
+        for finding in node.findings {
+            let cause = finding.cause.name();
+            found.add(finding.with_cause(cause));
+        }
     }
-    Ok(first
-        .map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(Printable(&hint))))
+    Ok(())
 }
 
 /// Describes the missing deliveries for which the rules wait.
-fn open_gaps(home: &Home, subscription: &Subscription) -> Result<Option<String>, Error> {
-    if subscription.mirrors.missed.is_empty() {
-        return Ok(None);
-    }
-    let history = subscription.history(home.path())?;
-    let gaps = subscription.before_gaps(home.path(), &history).len();
-    Ok((gaps > 0).then(|| format!(
+fn open_gaps(subscription: &Subscription, log: &TenantLog) -> Option<String> {
+    let gaps = subscription
+        .arrivals
+        .before_gaps(log, subscription.handled)
+        .len();
+    (gaps > 0).then(|| format!(
         "gaps between the deliveries for {}, which could hide a loss: {gaps}; `souverain sync` asks again, and `--accept-smaller` accepts them",
         subscription.tenant
-    )))
+    ))
 }
 
 /// Describes the last loss that later deliveries hide.
 fn earlier_loss(
     session: &Session,
-    home: &Home,
     subscription: &Subscription,
+    history: &TenantLog,
 ) -> Result<Option<String>, Error> {
-    let Some(last @ Spared { root, .. }) = subscription.earlier_losses().last() else {
+    let all = subscription.arrivals.0.values();
+    let losses: Vec<_> = all.flat_map(Series::earlier_losses).collect();
+    let Some(last) = losses.iter().map(|loss| loss.seq).max() else {
         return Ok(None);
     };
-    let (own, others): (Vec<_>, Vec<_>) = subscription
-        .earlier_losses()
-        .partition(|one| one.root == *root);
+
     let listed = catalog::listed(&session.open_store_to_read("status")?)?;
-    let held = BTreeSet::from_iter(listed.iter().map(|one| one.root.to_string()));
-    let fate = if held.contains(root) {
-        "has that data, and stays until you accept".to_owned()
-    } else if let Some(heir) = heir(last, &subscription.history(home.path())?, &listed) {
-        format!(
-            "had that data, but this home has forgotten it; the earlier {heir} stays until you accept"
-        )
-    } else {
-        "had that data, but this home has forgotten it: accept".to_owned()
+    let Some(root) = history.delivery(last).map(|one| one.root) else {
+        return Ok(None);
+    };
+    let kept = history.kept_for(last, &listed);
+    let fate = match kept {
+        Some(kept) if kept == root => "has that data, and stays until you accept".to_owned(),
+        Some(kept) => format!(
+            "had that data, but this home has forgotten it; the earlier {kept} stays until you accept"
+        ),
+        None => "had that data, but this home has forgotten it: accept".to_owned(),
     };
     let mut text = format!(
         "an earlier delivery for {} lost data of {}; {root} {fate} the loss with `souverain sync --accept-smaller`",
         subscription.tenant,
-        Spared::names(own)
+        omissions::names(losses.iter().copied().filter(|loss| loss.seq == last))
     );
-    let others = BTreeSet::from_iter(others.iter().map(|one| one.root.clone()));
-    let others = others.intersection(&held).count();
+
+    let others = losses
+        .iter()
+        .filter_map(|loss| history.kept_for(loss.seq, &listed));
+    let others = others
+        .filter(|other| Some(*other) != kept)
+        .collect::<BTreeSet<_>>()
+        .len();
     if others > 0 {
         text = format!("{text}; deliveries that stay for other losses: {others}");
     }
     Ok(Some(text))
 }
 
-/// Describes the data that the newest delivery lacks without an explanation, unless the tenant has accepted that.
-fn lacking_data(subscription: &Subscription, health: &Health) -> Option<Problem> {
-    let is_smaller = subscription.is_smaller();
-    let mut lacking: Vec<String> = health.losses.iter().map(ToString::to_string).collect();
-    if is_smaller || subscription.accepted.is_empty() {
-        let missing = health.omissions.iter();
-        lacking.extend(omissions::summarize(
-            missing.filter(|one| omissions::is_loss(one)),
-        ));
-    }
-    if is_smaller && lacking.is_empty() {
-        lacking.push("a source is gone, incomplete or much smaller".to_owned());
-    }
-
-    (!lacking.is_empty()).then(|| Problem {
-        what: format!(
-            "in the newest delivery for {}, {}",
-            subscription.tenant,
-            first_few(lacking.into_iter())
-        ),
-        hint:
-            "ask the operator; if nothing is lost, `souverain sync --accept-smaller` accepts that"
-                .to_owned(),
-    })
+/// Returns the plans with a promise whose newest delivery a sync has skipped, or failed to fetch.
+fn skipped(subscription: &Subscription, log: &TenantLog, promises: &[OpenPromise]) -> Vec<String> {
+    let end = match subscription.error {
+        Some(_) => u64::MAX,
+        None => subscription.handled,
+    };
+    let tried = subscription.mirrors.wanted_from()..end;
+    let plans = promises.iter().map(|open| open.plan.clone());
+    let is_skipped = |plan: &String| {
+        subscription
+            .lacking(log, plan)
+            .is_some_and(|seq| tried.contains(&seq))
+    };
+    plans.filter(is_skipped).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use delivery::{
     periods,
-    roster::{Cause, Group, PlanRecord, Severity, State, TenantStatus},
+    roster::{Group, PlanRecord, Severity, State, TenantStatus},
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -92,20 +92,8 @@ impl Hosted {
         Some(run)
     }
 
-    /// Iterates over the tenants that have a problem which affects this plan.
     pub(super) fn failing(&self, plan: &str) -> impl Iterator<Item = &TenantStatus> {
-        let now_ms = clock::now_ms();
-        self.overview.tenants.iter().filter(move |status| {
-            // The status names only one failed plan, so check this plan's record too.
-            let record = status.tenant.plan(plan);
-            status.severity == Severity::Problem
-                && (status.plan.as_ref().is_none_or(|named| named == plan)
-                    || record.is_some_and(|one| {
-                        one.failure_cause().is_some()
-                            || one.is_overdue(now_ms)
-                            || one.has_lost_delivery()
-                    }))
-        })
+        self.overview.failing(plan, clock::now_ms())
     }
 
     /// Returns the groups of failures that affect any of `plans`, or all groups if `plans` is empty.
@@ -163,20 +151,6 @@ impl<'a> Tenants<'a> {
             problems: problems.collect(),
             disks: hosted.disks()?,
         })
-    }
-}
-
-/// Chooses the error that `status` returns. Prefers a problem of the tenants, which is more specific than
-/// `of_plan`, unless they are only overdue.
-pub(super) fn first_problem(groups: &[&Group], of_plan: Option<Error>) -> Option<Error> {
-    let serious = groups
-        .iter()
-        .filter(|group| group.severity == Severity::Problem);
-    match serious.min_by_key(|group| group.cause == Cause::Overdue) {
-        Some(group) if group.cause != Cause::Overdue || of_plan.is_none() => {
-            Some(Error::failed(&group.text).with_hint(&group.hint))
-        }
-        _ => of_plan,
     }
 }
 

@@ -279,7 +279,7 @@ fn add(
             }
             // Before the first delivery, no mirror has anything for this node.
             Err(error)
-                if subscription.received.is_empty()
+                if subscription.arrivals.last().is_none()
                     && matches!(error.code(), ErrorCode::NotFound | ErrorCode::WrongKey) =>
             {
                 session.caution(
@@ -292,8 +292,7 @@ fn add(
             }
             Err(error) => return Err(mirrors::failed(&place, error)),
         }
-        let lost = &mut subscription.mirrors.lost;
-        subscription.mirrors.missed.append(lost);
+        subscription.arrivals.reopen();
         let known = &mut subscription.mirrors.places;
         known.retain(|old| old.address != place.address);
         known.push(place);

@@ -178,14 +178,14 @@ impl Fallback<'_, '_> {
         let Subscription {
             tenant,
             standing,
-            received,
+            arrivals,
             ..
         } = &*self.subscription;
         if tally.deliveries > 0
             && standing.log.is_some()
-            && received
-                .values()
-                .any(|newest| newest.seq >= standing.covered)
+            && arrivals
+                .last()
+                .is_some_and(|newest| newest.seq >= standing.covered)
         {
             tally.cautions.insert((Caution::Unproven, format!("the mirror {} does not show that the newest delivery for {tenant} is in a round", Printable(&name))));
         } else {

@@ -1,13 +1,10 @@
 //! Updates the live copies after the deliveries have arrived, and only then forgets old ones.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use delivery::{
     live_copy::{LiveCopies, erasures_digest},
-    subscription::{Received, Subscription},
+    subscription::Subscription,
 };
 use network::retry::Backoff;
 use snapshot::home::Home;
@@ -33,7 +30,7 @@ pub fn keep_copies_current(
     let home = session.open_home()?;
     let mut subscription = subscribe::find(&home, Some(origin))?;
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, CHECK_INTERVAL);
-    let mut known = subscription.received.clone();
+    let mut known = subscription.arrivals.last().cloned();
     let mut due = Instant::now();
     let mut last_inputs = None;
     let mut last_error = None;
@@ -44,12 +41,12 @@ pub fn keep_copies_current(
             (
                 revision.ok(),
                 erasures_digest(&home).ok(),
-                subscription.received.clone(),
-                subscription.good.clone(),
+                subscription.arrivals.clone(),
             )
         });
         if inputs != last_inputs || Instant::now() >= due {
-            let done = follow(session, &home, &mut subscription, &known, on_event);
+            let has_news = subscription.arrivals.last() != known.as_ref();
+            let done = follow(session, &home, &mut subscription, has_news, on_event);
             session.stop_if_interrupted()?;
             let error = done.err().map(|error| error.to_string());
             if let Some(new) = error.as_ref().filter(|_| error != last_error) {
@@ -61,7 +58,7 @@ pub fn keep_copies_current(
             } else {
                 due = Instant::now() + backoff.next_delay();
             }
-            known.clone_from(&subscription.received);
+            known = subscription.arrivals.last().cloned();
             last_inputs = inputs;
             last_error = error;
         }
@@ -75,12 +72,12 @@ pub(super) fn is_followed(home: &Home, subscription: &Subscription) -> bool {
     !LiveCopies::read(home.path(), subscription).is_ok_and(|live| live.is_empty())
 }
 
-/// Updates the copies. Applies the rules if a copy has changed, or if other deliveries than the `known` ones have arrived.
+/// Updates the copies. Applies the rules if a copy has changed, or with `has_news`.
 pub(super) fn follow(
     session: &Session,
     home: &Home,
     subscription: &mut Subscription,
-    known: &BTreeMap<String, Received>,
+    has_news: bool,
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     if !is_followed(home, subscription) {
@@ -92,7 +89,7 @@ pub(super) fn follow(
         on_event(Event::LiveCopy(report))
     });
     session.stop_if_interrupted()?;
-    if (!has_changed && subscription.received == *known)
+    if !(has_changed || has_news)
         || !retention::is_due(subscription, &subscription.history(home.path())?)?
     {
         return updated;

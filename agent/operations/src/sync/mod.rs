@@ -1,22 +1,18 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
-mod backlog;
-mod compare;
+mod actions;
 mod fallback;
-mod late;
+mod gaps;
+mod inspect;
 mod live;
-mod lost;
+mod losses;
 mod news;
 mod notice;
-mod omitted;
 mod pending;
 mod receive;
-mod repair;
 mod retention;
 mod round;
-mod sizes;
-mod stand_in;
-mod wanted;
+mod sources;
 
 use std::{
     path::Path,
@@ -25,15 +21,11 @@ use std::{
 };
 
 use cid::Cid;
-use delivery::{
-    client::Client,
-    follow,
-    subscription::{Spared, Subscription},
-};
+use delivery::{client::Client, follow, subscription::Subscription};
 use jiff::Timestamp;
 use network::retry::Backoff;
 use serde::Serialize;
-use snapshot::{catalog, clock::now_ms, home::Home};
+use snapshot::{clock::now_ms, home::Home};
 
 use self::{
     fallback::{Cautions, Fallback},
@@ -130,7 +122,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     for mut subscription in subscriptions.clone() {
         session.stop_if_interrupted()?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-        let before = subscription.clone();
+        let seen = subscription.arrivals.clone();
         match once(
             session,
             &home,
@@ -144,8 +136,8 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             done => first = first.or(done.err()),
         }
         if options.accept_smaller {
-            accept_newest(session, &home, &mut subscription, &before)?;
-            is_accepted &= subscription.spared.is_empty();
+            losses::accept(session, &home, &mut subscription, &seen)?;
+            is_accepted &= subscription.arrivals.losses().next().is_none();
         }
     }
     if is_accepted {
@@ -154,8 +146,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     let compared = followed_rounds::meet_all(session, &home, name);
     // Last, so that no target delays a delivery or a receipt.
     for mut subscription in subscriptions {
-        let known = subscription.received.clone();
-        match live::follow(session, &home, &mut subscription, &known, on_event) {
+        match live::follow(session, &home, &mut subscription, false, on_event) {
             Err(error) if first.is_some() || compared.is_err() => {
                 session.warn("live-copy-failed", error)?
             }
@@ -223,7 +214,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
             && subscription
                 .history(home.path())
                 .is_ok_and(|history| history.has_frequent());
-        let mirrors = subscription.mirrors.clone();
+        let known = (subscription.mirrors.clone(), subscription.arrivals.clone());
         let mut wait = |subscription: &Subscription| {
             if follows_rounds {
                 follow::wait_for_round(subscription, &client, &mut rounds)
@@ -238,67 +229,10 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
             && matches!(wait(&subscription), Ok(false))
             && subscription.reload(home.path())?
             // The tenant can have shown a key for earlier deliveries.
-            && subscription.mirrors == mirrors
+            && (&subscription.mirrors, &subscription.arrivals) == (&known.0, &known.1)
         {
             pause(session, RETRY_DELAY_MIN)?;
         }
-    }
-    Ok(())
-}
-
-/// Makes the newest delivery of each plan the one with which later ones are compared. `before` is the state before this sync.
-fn accept_newest(
-    session: &Session,
-    home: &Home,
-    subscription: &mut Subscription,
-    before: &Subscription,
-) -> Result<(), Error> {
-    let _lock = subscribe::lock(session, home)?;
-    if !subscription.reload(home.path())? {
-        return Ok(());
-    }
-    let history = subscription.history(home.path())?;
-    // The tenant has meant the gap, and has not seen what has just filled it.
-    let filled = &before.mirrors.missed - &subscription.mirrors.missed;
-    let is_unseen =
-        |one: &Spared| !filled.is_empty() && one.needs_consent && !before.spared.contains(one);
-    let unseen = Vec::from_iter(
-        subscription
-            .spared
-            .iter()
-            .filter(|one| is_unseen(one))
-            .cloned(),
-    );
-    let accepted = [
-        (subscription.is_smaller(), "the smaller delivery"),
-        (
-            subscription.earlier_losses().any(|one| !is_unseen(one)),
-            "the earlier losses",
-        ),
-        (
-            !subscription.before_gaps(home.path(), &history).is_empty(),
-            "the gaps between the deliveries",
-        ),
-    ];
-    let store = session.open_store_to_write("sync")?;
-    for newest in subscription.received.values() {
-        if let Ok(root) = newest.root.parse() {
-            catalog::circumstances::set_lacks_data(&store, &root, false)?;
-        }
-    }
-    store.commit()?;
-    subscription.accept_newest();
-    if !unseen.is_empty() {
-        session.note(Printable(&format!(
-            "a late delivery has only now shown the loss of data of {}; to accept that too, repeat the command",
-            Spared::names(&unseen)
-        )));
-    }
-    subscription.spared = unseen;
-    subscription.mirrors.unaccepted = filled;
-    subscription.save(home.path())?;
-    for (_, what) in accepted.into_iter().filter(|(applies, _)| *applies) {
-        session.note(format!("accepted {what} for {}", subscription.tenant));
     }
     Ok(())
 }
@@ -369,7 +303,7 @@ fn once(
     if subscription.is_pending && !subscription.mirrors.places.is_empty() {
         done = done.map_err(|error| error.with_more_hints(subscribe::PENDING_AT_MIRROR));
     }
-    if (caller == Caller::Command || subscription.received != before.received)
+    if (caller == Caller::Command || subscription.arrivals.last() != before.arrivals.last())
         && let Some(text) = subscribed_keys::unusable_identity(session, home, subscription)
     {
         session.warn("identity-unusable", Printable(&text))?;

@@ -71,7 +71,10 @@ impl Receiver<'_, '_> {
                 Err(DeliveryError::Refused(Refusal::Failed)) => self
                     .session
                     .note("the server cannot record the receipt now; the next sync sends it again"),
-                sent => return sent,
+                Ok(()) => return Ok(()),
+                // The next sync asks for that delivery again, which it does not for one that has filled a gap.
+                Err(error) if delivery.seq >= self.subscription.handled => return Err(error),
+                Err(error) => tracing::debug!(%error, "cannot send a receipt"),
             }
         }
         if self.subscription.has_server() {
@@ -95,7 +98,7 @@ impl Receiver<'_, '_> {
     /// Sends the receipts that the server has not taken yet. A failure delays no new delivery.
     pub(super) fn send_kept_receipts(&mut self, history: &TenantLog) {
         while let Some(&(seq, time_ms)) = self.subscription.mirrors.receipts.first() {
-            if let Some(delivery) = history.deliveries.iter().find(|one| one.seq == seq)
+            if let Some(delivery) = history.delivery(seq)
                 && let Err(error) = self.send_receipt(delivery, time_ms)
             {
                 tracing::debug!(%error, "cannot send a receipt");

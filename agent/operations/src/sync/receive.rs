@@ -4,25 +4,15 @@
 
 use cid::Cid;
 use delivery::{
-    Contents, DeliveryError, MirrorError, TenantLog,
-    client::Client,
-    fetch::{self, Fetched},
-    follow,
-    format::wire::Refusal,
-    periods::time,
-    rules::Delivery,
-    subscription::{self, Subscription},
+    DeliveryError, TenantLog, client::Client, fetch, follow, rules::Delivery,
+    subscription::Subscription,
 };
-use protocol::log::entry::Action;
-use snapshot::{clock::now_ms, home::Home};
-use store::Store;
+use snapshot::{catalog, clock::now_ms, home::Home};
 
-use super::{
-    Event, OnEvent, Received, live, news, retention,
-    stand_in::{self, Found, StandIns},
-};
+use super::{Event, OnEvent, live, news, retention};
 use crate::{
     Error, ErrorCode, Session,
+    further_keys::FurtherKeys,
     input::KeyOptions,
     shown_keys::{self, Turn},
     subscribed_keys,
@@ -114,7 +104,10 @@ impl Receiver<'_, '_> {
         if history.left.is_none() {
             subscribed_keys::warn(self.session, self.home, self.subscription)?;
         }
-        if handled == size && self.subscription.mirrors.missed.is_empty() && unconfirmed.is_none() {
+        if handled == size
+            && self.subscription.arrivals.open_gaps().next().is_none()
+            && unconfirmed.is_none()
+        {
             let deliveries = 0;
             return (self.on_event)(Event::Complete { tenant, deliveries });
         }
@@ -129,10 +122,7 @@ impl Receiver<'_, '_> {
         self.receive_erasures(history)?;
         let from = unconfirmed.unwrap_or(handled);
         let from = from.max(self.subscription.mirrors.wanted_from());
-        let received = self.receive_all(history, from);
-        let remembered = self.remember_sizes(history);
-        let deliveries = received?;
-        remembered?;
+        let deliveries = self.receive_all(history, from)?;
         if let Some((_, digest)) = history.left.filter(is_new) {
             let statement = &fetch::file(self.client, home, &digest)
                 .map_err(|error| self.client.attribute(error))?;
@@ -159,198 +149,44 @@ impl Receiver<'_, '_> {
         (self.on_event)(Event::Complete { tenant, deliveries })
     }
 
-    /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
-    fn receive_all(&mut self, history: &TenantLog, from: u64) -> Result<usize, Error> {
-        let missed = self.subscription.mirrors.missed.clone();
-        let wanted = self.choose(history, from);
-        let ahead = self.receive_newest(history, &wanted)?;
-        let mut count = ahead.accepted.len();
-        let mut gone = 0;
-        let mut stand_ins = StandIns::default();
-        for delivery in wanted {
-            if ahead.accepted.contains(&delivery.seq) {
-                self.subscription.move_past(delivery, false);
-                continue;
-            }
-            let is_newest = history
-                .deliveries
-                .last()
-                .is_some_and(|last| last.seq == delivery.seq);
-            let store = self.session.open_store_to_write("sync")?;
-            let mut fetched = self.fetch(&store, delivery);
-            let mut may_be_elsewhere = !self.client.is_at_server();
-            // For the newest one, the mirrors take the place of the server.
-            if !is_newest && let Err(cause) = &fetched {
-                match self.ask_stand_ins(&mut stand_ins, history, &store, delivery, cause)? {
-                    Found::Delivery(blocks, contents) => fetched = Ok((blocks, contents)),
-                    Found::Unknown | Found::OnlyData => may_be_elsewhere = true,
-                    Found::Nowhere => {}
-                }
-            }
-            let is_irreplaceable = fetched.is_err() && self.is_irreplaceable(history, delivery);
-            let is_missed = is_irreplaceable || (fetched.is_err() && may_be_elsewhere);
-            let is_lost = fetched.is_err() && !is_missed && !delivery.is_thinned;
-            match fetched {
-                Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
-                    count += 1;
-                    let fetched = ahead.fetched.get(&delivery.seq).unwrap_or(&fetched);
-                    self.announce(delivery, contents, *fetched)?;
-                }
-                Ok(_) => {}
-                Err(DeliveryError::Refused(Refusal::Gone))
-                    if is_newest && self.may_be_lost(history, delivery) =>
-                {
-                    self.skip_lost(delivery)?;
-                    continue;
-                }
-                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest && is_irreplaceable => {
-                    self.skip_irreplaceable(delivery)?;
-                    continue;
-                }
-                Err(
-                    DeliveryError::Refused(_)
-                    | DeliveryError::Invalid(_)
-                    | DeliveryError::Mirror(MirrorError::Damaged(_)),
-                ) if missed.contains(&delivery.seq)
-                    && !is_irreplaceable
-                    && !self.is_for_earlier_key(delivery) => {}
-                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => {
-                    if !self.client.is_at_server()
-                        && stand_in::lacks_only_list(self.client, self.home.path(), delivery)
-                    {
-                        self.report_lost_list(&mut stand_ins, delivery)?;
-                    } else {
-                        gone += 1;
-                    }
-                }
-                Err(
-                    error @ (DeliveryError::Refused(Refusal::Damaged)
-                    | DeliveryError::Invalid(_)
-                    | DeliveryError::Mirror(MirrorError::Damaged(_))),
-                ) if !is_newest => {
-                    let error = self.client.attribute(error);
-                    let text = format!("the delivery {} is skipped: {error}", delivery.root);
-                    self.session.warn("delivery-skipped", text)?;
-                }
-                Err(error) => return Err(self.client.attribute(error).into()),
-            }
-            self.subscription.move_past(delivery, is_missed);
-            if is_lost {
-                self.subscription.mirrors.lost.insert(delivery.seq);
-            }
-            self.subscription.save(self.home.path())?;
-        }
-        if gone > 0 {
-            let lack = if self.client.is_at_server() {
-                "the server no longer has"
-            } else {
-                "the mirror does not have"
-            };
-            self.session
-                .note(format!("older deliveries that {lack}: {gone}"));
-        }
-        Ok(count)
-    }
-
-    pub(super) fn fetch(
-        &self,
-        store: &Store,
-        delivery: &Delivery,
-    ) -> Result<(Fetched, Contents), DeliveryError> {
-        let _step = self.session.step("receiving");
-        fetch::snapshot(
-            self.client,
-            self.home.path(),
-            store,
-            delivery,
-            &self.session.progress,
-        )
-    }
-
-    pub(super) fn announce(
-        &mut self,
-        delivery: &Delivery,
-        contents: Contents,
-        fetched: Fetched,
-    ) -> Result<(), Error> {
-        (self.on_event)(Event::Received(&Received {
-            tenant: self.subscription.tenant.clone(),
-            plan: delivery.plan.clone(),
-            cid: delivery.root,
-            delivered: time(delivery.time_ms),
-            tables: contents.tables,
-            withheld: contents.withheld,
-            omissions: contents.omissions,
-            blocks: fetched.blocks,
-            bytes: fetched.bytes,
-        }))
-    }
-
-    /// Records a complete delivery, and sends its receipt. Returns false if the key of the home does not open it.
-    pub(super) fn accept(
-        &mut self,
-        store: Store,
-        history: &TenantLog,
-        delivery: &Delivery,
-        contents: &Contents,
-    ) -> Result<bool, Error> {
-        let session = self.session;
-        let home = self.home;
-        let root = &delivery.root;
-        let later = self
-            .subscription
-            .good
-            .get(&delivery.plan)
-            .filter(|seq| **seq > delivery.seq);
-        let later = later.and_then(|seq| history.deliveries.iter().rfind(|one| one.seq == *seq));
-        let is_readable = if let Some(good) = later {
-            let accepted = self.accept_earlier(&store, history, delivery, good);
-            drop(store);
-            accepted?
-        } else {
-            self.compare(store, history, delivery, contents)?
+    /// Returns true if the server has made a frequent delivery since the node last asked for the log.
+    fn is_overtaken(&self) -> Result<bool, DeliveryError> {
+        let home = self.home.path();
+        let newest = |history: TenantLog| {
+            let found = history.deliveries.iter().rfind(|one| one.is_frequent);
+            found.map(|one| one.seq)
         };
-        if !is_readable {
-            let text = format!(
-                "the key of this home does not open the delivery {root}, so it gets no receipt"
-            );
-            return session.warn("delivery-unreadable", text).map(|()| false);
+        let known = newest(self.subscription.history(home)?);
+        if known.is_none() {
+            return Ok(false);
         }
-        if self.subscription.mirrors.missed.contains(&delivery.seq)
-            && self.subscription.is_passed(delivery)
-        {
-            self.fit_in(history, delivery)?;
-        }
-        session.account(home).settle_log()?;
-        let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
-        let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
-            let time_ms = is_it(&entry.subject).then_some(entry.time_ms);
-            (time_ms.is_some() || entry.seq < self.subscription.logged).then_some(time_ms)
-        })?
-        .flatten();
-        if logged.is_none() {
-            let own = home.peer_id().to_string();
-            if delivery.receipts.iter().any(|one| one.node == own) {
-                let text = format!(
-                    "a copy of this home has already confirmed the delivery {root}; unless this home was restored, give each machine its own ticket"
-                );
-                session.caution("other-subscriber", text)?;
-            }
-            session.log_entry.begin(home, Action::RECEIVE)?;
-            session.log_entry.add_subject(root);
-            session.log_entry.add_subject(&delivery.entry);
-            session.log_entry.record_success()?;
-        }
-        let seq = delivery.seq;
-        let time_ms = logged.unwrap_or_else(now_ms);
-        let root = root.to_string();
-        let received = subscription::Received { seq, root, time_ms };
-        let newest = &mut self.subscription.received;
-        if newest.get(&delivery.plan).is_none_or(|one| one.seq <= seq) {
-            newest.insert(delivery.plan.clone(), received);
-        }
-        self.confirm(delivery, time_ms)?;
-        Ok(true)
+        follow::update(home, self.subscription, self.client)?;
+        Ok(newest(self.subscription.history(home)?) > known)
+    }
+
+    /// Returns the first delivery that the home could not open when it came, and can now, as after an upgrade.
+    fn first_opened_since(&self, history: &TenantLog) -> Result<Option<u64>, Error> {
+        let subscription = &*self.subscription;
+        let waits = |one: &&Delivery| {
+            (subscription.mirrors.wanted_from()..subscription.handled).contains(&one.seq)
+                && !subscription.arrivals.has_reached(one)
+                && !self.is_for_earlier_key(one)
+        };
+        let mut waiting = history.deliveries.iter().filter(waits).peekable();
+        let identities = waiting
+            .peek()
+            .and_then(|_| FurtherKeys::of(subscription).load_ready(self.home));
+        let Some(identities) = identities else {
+            return Ok(None);
+        };
+
+        let store = self.session.open_store_to_write("sync")?;
+        let listed = catalog::listed(&store)?;
+        let opens = |root: &Cid| {
+            listed.iter().any(|one| one.root == *root)
+                && snapshot::open::open(&store, root, &identities, None).is_ok()
+        };
+        Ok(waiting.find(|one| opens(&one.root)).map(|one| one.seq))
     }
 
     pub(super) fn is_for_earlier_key(&self, delivery: &Delivery) -> bool {

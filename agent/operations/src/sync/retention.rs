@@ -39,7 +39,7 @@ pub(super) fn forget(
     let series = history
         .deliveries
         .iter()
-        .map(|one| subscription.series(one));
+        .map(|one| subscription.series(&one.plan));
     let listed = catalog::listed(&session.open_store_to_read("sync")?)?;
     options.scope = Scope {
         series: Some(Vec::from_iter(BTreeSet::from_iter(series))),
@@ -63,10 +63,16 @@ pub(super) fn forget(
         ))?;
     }
     let store = session.open_store_to_read("sync")?;
-    let before_gaps = subscription.before_gaps(home.path(), history);
+    let before_gaps = subscription
+        .arrivals
+        .before_gaps(history, subscription.handled);
     if has_rules && !before_gaps.is_empty() {
         let mut held = catalog::listed(&store)?;
-        held.retain(|own| before_gaps.iter().any(|one| one.root == own.root));
+        held.retain(|own| {
+            before_gaps
+                .iter()
+                .any(|one| one.root == own.root.to_string())
+        });
         if !held.is_empty() {
             session.note(format!(
                 "deliveries for {} that stay because the next one is missing and could show a loss: {}; after `souverain sync --accept-smaller`, the next delivery can replace them",

@@ -60,11 +60,12 @@ impl Receiver<'_, '_> {
 /// Fails if a round has not passed its check.
 pub(super) fn verdict(home: &Path, subscription: &Subscription) -> Result<(), Error> {
     let standing = &subscription.standing;
-    let Some(problem) = standing.problem(home, &subscription.tenant)? else {
+    let forked = standing.forked(home)?;
+    let Some(finding) = standing.finding(&subscription.tenant, forked) else {
         return Ok(());
     };
-    let error = Error::unverified(Printable(&problem.what)).with_hint(problem.hint);
-    Err(if standing.forked(home)?.is_some() {
+    let error = Error::unverified(Printable(&finding.text)).with_hint(finding.hint);
+    Err(if forked.is_some() {
         error.with_code(ErrorCode::LogForked)
     } else {
         error

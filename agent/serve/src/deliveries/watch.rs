@@ -8,8 +8,12 @@ use std::{
     time::Duration,
 };
 
-use delivery::{Promise, account::Departure, live_copy, subscription};
-use operations::text::Printable;
+use delivery::{
+    Promise,
+    account::Departure,
+    subscription::{self, Trouble},
+};
+use operations::{status::Node, text::Printable};
 
 use super::{bucket, leaving, with_account};
 use crate::{
@@ -138,64 +142,53 @@ pub(crate) fn reused_ticket(tenant: &Tenant) -> Option<Finding> {
     ))
 }
 
-/// Returns a finding for each subscription of a home that has a problem, one for its live copies, and one if its newest delivery has lost data.
+/// Returns the findings of the subscriptions of a home, as `status` has them.
 pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
-    let finding = |failure| Finding::new(Kind::DeliveryMissed, None, failure);
-    let check = |one: &subscription::Subscription| {
-        let (problem, loss) = match one.health(home) {
-            Ok(health) => {
-                let loss = lost_data(one, &health);
-                // A fork of the log of rounds stops no delivery, and has its own incident.
-                let fork = one.standing.fork_problem(home).ok().flatten();
-                let problem = health.problem.filter(|it| Some(it) != fork.as_ref());
-                (problem.map(|it| Failure::new(it.what, it.hint)), loss)
+    let unreadable = |error| {
+        Finding::new(
+            Kind::DeliveryMissed,
+            None,
+            ServeError::from(error).failure(),
+        )
+    };
+    let subscriptions = match subscription::list(home) {
+        Ok(all) => all,
+        Err(error) => return vec![unreadable(error)],
+    };
+
+    let mut all: Vec<Finding> = Vec::new();
+    for subscription in subscriptions {
+        let origin = subscription.origin();
+        let found = match Node::read(home, &subscription) {
+            Ok(node) => node.findings,
+            Err(error) => {
+                let key = Some(Key::Subscription(origin.to_owned()));
+                all.push(Finding {
+                    key,
+                    ..unreadable(error)
+                });
+                continue;
             }
-            Err(error) => (Some(ServeError::from(error).failure()), None),
         };
-        let keyed = |key: Key, failure: Failure| Finding {
-            key: Some(key),
-            ..finding(failure)
-        };
-        [
-            problem.map(|failure| keyed(Key::Subscription(one.origin().to_owned()), failure)),
-            failing_live_copy(home, one)
-                .map(|failure| keyed(Key::LiveCopies(one.origin().to_owned()), failure)),
-            loss.map(|failure| Finding {
-                kind: Kind::DeliverySmaller,
-                ..keyed(Key::Loss(one.origin().to_owned()), failure)
-            }),
-        ]
-    };
-    match subscription::list(home) {
-        Ok(all) => all.iter().flat_map(check).flatten().collect(),
-        Err(error) => vec![finding(ServeError::from(error).failure())],
-    }
-}
-
-fn failing_live_copy(home: &Path, one: &subscription::Subscription) -> Option<Failure> {
-    match live_copy::health(home, one) {
-        Ok(all) => {
-            let problem = all.into_iter().find(|copy| copy.needs_alert)?.problem?;
-            Some(Failure::new(
-                Printable(&problem.what),
-                Printable(&problem.hint).to_string(),
-            ))
+        for one in found {
+            let (kind, key) = match one.cause {
+                // It stops no delivery, and has its own incident.
+                Trouble::RoundsForked => continue,
+                Trouble::Smaller => (Kind::DeliverySmaller, Key::Loss(origin.to_owned())),
+                Trouble::LiveCopy => (Kind::DeliveryMissed, Key::LiveCopies(origin.to_owned())),
+                _ => (Kind::DeliveryMissed, Key::Subscription(origin.to_owned())),
+            };
+            let key = Some(key);
+            if all.iter().all(|earlier| earlier.key != key) {
+                let failure = Failure::new(Printable(&one.text), Printable(&one.hint).to_string());
+                all.push(Finding {
+                    key,
+                    ..Finding::new(kind, None, failure)
+                });
+            }
         }
-        Err(error) => Some(ServeError::from(error).failure()),
     }
-}
-
-fn lost_data(one: &subscription::Subscription, health: &subscription::Health) -> Option<Failure> {
-    let loss = match health.losses.first() {
-        Some(loss) => loss.to_string(),
-        None if one.is_smaller() => "a source is gone, incomplete or much smaller".to_owned(),
-        None => return None,
-    };
-    let text = format!("in the newest delivery for {}, {loss}", one.tenant);
-    Some(Failure::new(
-        Printable(&text),
-        "if that is intended, `souverain sync --accept-smaller` accepts it; otherwise tell the operator; until then, no rule forgets the last good delivery",
-    ))
+    all
 }
 
 /// Signs the statement for a tenant that leaves, once its last deliveries are confirmed.

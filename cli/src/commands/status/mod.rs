@@ -67,6 +67,13 @@ struct JsonDamaged {
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let report = status::run(context, &self.options, &mut |event| print(context, event))?;
+        // In text, the lines before have them, and the error has the first.
+        if context.ui.is_json() {
+            for finding in &report.findings {
+                context.ui.print_object("finding", finding)?;
+            }
+        }
+
         let free_bytes = report.free_bytes;
         let place = if operations::shared_state::is_used() {
             " for the cache"

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use serde_json::json;
 use souverain_tests::{federation::wait_until, running::RunningAgent};
 
 use super::{World, join, stand_ins::start, state};
@@ -88,8 +89,10 @@ fn thinned_ones_are_no_gap_and_need_no_mirror() {
     let synced = run(&world.acme, "sync").succeeded();
     assert!(!synced.stderr.contains("Warning"), "{synced:#?}");
     assert_eq!(world.acme.snapshot_cids(), [newest]);
-    let mirrors = &state(&world.acme)["mirrors"];
-    assert!(mirrors["missed"][0].is_null() && mirrors["lost"].is_null());
+    assert_eq!(
+        state(&world.acme)["arrivals"]["mirrored"]["gaps"],
+        json!({})
+    );
 }
 
 #[test]
@@ -150,7 +153,8 @@ fn agent_asks_a_mirror_that_is_added_after_the_history_was_abridged() {
     run(&world.acme, &format!("subscribe --from {vault}")).succeeded();
     let _agent = RunningAgent::start(&world.acme, &[]);
     wait_until("the loss shows", || {
-        (state(&world.acme)["spared"][0]["root"] == *before_loss).then_some(())
+        let verdict = &state(&world.acme)["arrivals"]["mirrored"]["verdict"];
+        verdict["spared"][0].is_object().then_some(())
     });
     world.assert_spared(&before_loss);
 }
@@ -179,7 +183,7 @@ fn one_that_a_mirror_does_not_list_stays_wanted_until_it_is_thinned() {
         world.round("brace")
     });
     sync(&home);
-    assert!(state(&home)["mirrors"]["missed"][0].is_null());
+    assert_eq!(state(&home)["arrivals"]["mirrored"]["gaps"], json!({}));
 }
 
 #[test]

@@ -53,6 +53,13 @@ impl World {
     }
 }
 
+fn newest_root(node: &Sandbox) -> serde_json::Value {
+    let state = state(node);
+    let arrivals = state["arrivals"]["mirrored"]["arrivals"].as_array();
+    let newest = arrivals.and_then(|all| all.last());
+    newest.map_or_else(Default::default, |one| one["root"].clone())
+}
+
 #[test]
 #[ignore = "long: signs 500 rounds, and sets up several machines"]
 fn old_and_new_nodes_follow_both_logs_across_full_tiles() {
@@ -75,7 +82,7 @@ fn old_and_new_nodes_follow_both_logs_across_full_tiles() {
         world.fill_log();
         world.deliver();
         sync(&world.acme);
-        let newest = |node: &Sandbox| state(node)["received"]["mirrored"]["root"].clone();
+        let newest = |node: &Sandbox| newest_root(node);
         let new = places.each_ref().map(subscribe);
         for node in old.iter().chain(&new) {
             sync(node);
@@ -235,12 +242,7 @@ fn use_kubo() {
     .failed(2, "is a mirror");
     world.assert_erased_in_place(&api);
     let new = world.assert_complete(&api);
-    let url = format!(
-        "ipfs://{}",
-        state(&new)["received"]["mirrored"]["root"]
-            .as_str()
-            .expect("text")
-    );
+    let url = format!("ipfs://{}", newest_root(&new).as_str().expect("text"));
 
     read_by_url(&world.acme, &url, &gateway, &peer);
 }

@@ -125,7 +125,7 @@ impl Options {
             let log = self.read_log(
                 session,
                 &LogOption::followed(subscription.origin()),
-                subscription.complete_ms(),
+                subscription.complete_ms(clock::now_ms()),
             )?;
             Ok(Evidence {
                 tenant: Some(subscription.tenant),

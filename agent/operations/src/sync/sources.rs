@@ -1,6 +1,6 @@
-//! Asks the mirrors for what a server has lost, although it answers: older deliveries, and entries of its logs.
+//! Fetches a delivery from the first source that has it: from that of the log, and after a server from the mirrors.
 
-use std::{cmp::Ordering, mem, path::Path, rc::Rc};
+use std::{cmp::Ordering, collections::HashSet, mem, path::Path, rc::Rc};
 
 use cid::Cid;
 use delivery::{
@@ -11,7 +11,7 @@ use delivery::{
     format::wire::{Answer, Ask, Refusal},
     mirror,
     rounds::standing,
-    rules::Delivery,
+    rules::{Delivery, Gap, Offer, Source},
     subscription::Mirror,
 };
 use snapshot::keys::Identities;
@@ -23,13 +23,15 @@ use crate::{Error, ErrorCode, further_keys::FurtherKeys, mirrors, text::Printabl
 /// Number of deliveries that the warnings of one attempt name.
 const NAMED_MAX: usize = 5;
 
-/// The mirrors during one attempt at the server. They are opened at the first need.
+/// The mirrors during one attempt. They are opened at the first need.
 #[derive(Default)]
-pub(super) struct StandIns {
+pub(super) struct Sources {
     opened: Option<Vec<StandIn>>,
     /// Number of deliveries that have come from them, and of which they have only the data.
     used: usize,
     incomplete: usize,
+    /// Number of older deliveries that no source has sent.
+    pub(super) gone: usize,
 }
 
 struct StandIn {
@@ -45,13 +47,36 @@ struct StandIn {
     roots: Vec<Cid>,
 }
 
-pub(super) enum Found {
+pub(super) enum Outcome {
+    Arrived(Fetched, Contents),
+    /// The error is that of the first source.
+    Missed(DeliveryError, Gap),
+}
+
+enum Found {
     Delivery(Fetched, Contents),
     Nowhere,
     /// A mirror that has not answered can have it, or one that is behind can get it.
     Unknown,
     /// A mirror has its blocks, but not its list of tables.
     OnlyData,
+}
+
+impl Source for Receiver<'_, '_> {
+    fn roots(&self) -> Option<HashSet<Cid>> {
+        match self.client.ask(Ask::Kept) {
+            Ok(Answer::Kept(roots)) => Some(roots.into_iter().collect()),
+            _ => None,
+        }
+    }
+
+    fn contents(&self, delivery: &Delivery) -> Offer {
+        match fetch::contents(self.client, self.home.path(), &delivery.contents) {
+            Ok(contents) => Offer::Sent(contents),
+            Err(DeliveryError::Refused(Refusal::Gone)) => Offer::Gone,
+            Err(_) => Offer::Failed,
+        }
+    }
 }
 
 impl Receiver<'_, '_> {
@@ -90,50 +115,68 @@ impl Receiver<'_, '_> {
         Ok(has_any)
     }
 
-    /// Fetches a delivery from the first mirror that has it, after the server has failed with this `cause`.
-    pub(super) fn ask_stand_ins(
+    /// Asks the sources in their order, or without `asks_all` only the first.
+    pub(super) fn fetch(
         &self,
-        stand_ins: &mut StandIns,
+        sources: &mut Sources,
         history: &TenantLog,
         store: &Store,
         delivery: &Delivery,
-        cause: &DeliveryError,
-    ) -> Result<Found, Error> {
+        asks_all: bool,
+    ) -> Result<Outcome, Error> {
+        let _step = self.session.step("receiving");
+        let progress = &self.session.progress;
+        let cause = match fetch::snapshot(self.client, self.home.path(), store, delivery, progress)
+        {
+            Ok((fetched, contents)) => return Ok(Outcome::Arrived(fetched, contents)),
+            Err(cause) => cause,
+        };
+        if !self.client.is_at_server() {
+            return Ok(Outcome::Missed(cause, Gap::Open));
+        }
+
+        // For the newest delivery, the mirrors take the place of the server.
         let subscription = &*self.subscription;
-        let is_gone = matches!(cause, DeliveryError::Refused(Refusal::Gone));
-        if !self.client.is_at_server()
+        if !asks_all
+            || history.is_newest(delivery)
             || subscription.mirrors.places.is_empty()
             || delivery.is_thinned
             || !matches!(cause, DeliveryError::Refused(_) | DeliveryError::Invalid(_))
         {
-            return Ok(Found::Nowhere);
+            return Ok(Outcome::Missed(cause, Gap::Closed));
         }
-        let is_retry = subscription.mirrors.missed.contains(&delivery.seq);
-        if self.may_wait(history, delivery) {
-            return Ok(Found::Unknown);
+        let arrivals = &subscription.arrivals;
+        let is_retry = arrivals.gap(delivery) == Some(Gap::Open);
+        if is_retry && arrivals.has_reached(delivery) && !self.retries && history.has_frequent() {
+            return Ok(Outcome::Missed(cause, Gap::Open));
         }
         // Once a loss is certain, no warning can be a false alarm.
-        let is_first = stand_ins.opened.is_none() && !is_retry;
+        let is_gone = matches!(cause, DeliveryError::Refused(Refusal::Gone));
+        let is_first = sources.opened.is_none() && !is_retry;
         if is_gone && is_first && self.is_thinned_by_now(delivery)? {
-            return Ok(Found::Nowhere);
+            return Ok(Outcome::Missed(cause, Gap::Closed));
         }
+
         // An agent does not repeat itself.
-        let is_quiet = is_retry && (!self.turn.may_ask || subscription.has_accepted(delivery));
-        let mut found = Found::Nowhere;
-        for one in stand_ins.opened.get_or_insert_with(|| self.open_mirrors()) {
-            match (self.ask_stand_in(one, store, delivery, is_quiet)?, &found) {
-                (fetched @ Found::Delivery(..), _) => {
-                    self.report_use(&mut stand_ins.used, &one.mirror, delivery)?;
-                    return Ok(fetched);
+        let is_quiet = is_retry && (!self.turn.may_ask || arrivals.has_accepted(delivery));
+        let mut gap = Gap::Closed;
+        let mut lacks_list = false;
+        for one in sources.opened.get_or_insert_with(|| self.open_mirrors()) {
+            match self.ask_stand_in(one, store, delivery, is_quiet)? {
+                Found::Delivery(fetched, contents) => {
+                    self.report_use(&mut sources.used, &one.mirror, delivery)?;
+                    return Ok(Outcome::Arrived(fetched, contents));
                 }
-                (Found::Nowhere, _) | (_, Found::OnlyData) => {}
-                (other, _) => found = other,
+                Found::Nowhere => continue,
+                Found::Unknown => {}
+                Found::OnlyData => lacks_list = true,
             }
+            gap = Gap::Open;
         }
-        if matches!(found, Found::OnlyData) && !is_quiet {
-            self.report_lost_list(stand_ins, delivery)?;
+        if lacks_list && !is_quiet {
+            self.report_lost_list(sources, delivery)?;
         }
-        Ok(found)
+        Ok(Outcome::Missed(cause, gap))
     }
 
     fn ask_stand_in(
@@ -225,12 +268,12 @@ impl Receiver<'_, '_> {
     /// Says how to get a delivery of which a mirror has only the blocks.
     pub(super) fn report_lost_list(
         &self,
-        stand_ins: &mut StandIns,
+        sources: &mut Sources,
         delivery: &Delivery,
     ) -> Result<(), Error> {
         let root = delivery.root;
-        stand_ins.incomplete += 1;
-        let text = match stand_ins.incomplete.cmp(&(NAMED_MAX + 1)) {
+        sources.incomplete += 1;
+        let text = match sources.incomplete.cmp(&(NAMED_MAX + 1)) {
             Ordering::Less => format!(
                 "a mirror has the data of the delivery {root}, but not its list of tables, so `sync` skips it; `souverain import {root} --from MIRROR --into FOLDER` restores it"
             ),

@@ -1,0 +1,35 @@
+//! The list of all findings of a home.
+
+use delivery::Severity;
+
+use crate::{Error, text::Printable};
+
+/// A finding with the name of its cause.
+pub type Finding = delivery::Finding<&'static str>;
+
+/// Findings with the most important one first, and the error of the first that fails `status`.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub(super) all: Vec<Finding>,
+    pub(super) error: Option<Error>,
+}
+
+impl Findings {
+    pub(super) fn add(&mut self, finding: Finding) {
+        if finding.severity == Severity::Problem {
+            let error = Error::failed(Printable(&finding.text));
+            self.error
+                .get_or_insert(error.with_hint(Printable(&finding.hint)));
+        }
+        self.all.push(finding);
+    }
+
+    /// Adds the problem of a part that has an error of its own, with its exit code.
+    pub(super) fn add_error(&mut self, cause: &'static str, error: Option<Error>) {
+        if let Some(error) = error {
+            let hint = error.hint().unwrap_or_default();
+            self.all.push(Finding::new(cause, error.to_string(), hint));
+            self.error.get_or_insert(error);
+        }
+    }
+}
