@@ -1,0 +1,72 @@
+//! The events of a life. They have all their random choices, so that any part of a life can be repeated.
+
+use fastrand::Rng;
+
+use crate::application::Change;
+
+pub(crate) const NODES: usize = 2;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Event {
+    Round(Change),
+    /// Nothing runs for this number of hours.
+    Silence(u8),
+    /// The clock of the server is wrong by this number of days in its next round.
+    WrongClock(i16),
+    ServerOutage,
+    Backup,
+    OlderServer,
+    ConfirmRestore,
+    LostStore,
+    /// The server loses its nth newest delivery.
+    Rot(u8),
+    MirrorOutage,
+    /// The mirror hides its nth newest delivery, or shows it again.
+    GapAtMirror(u8),
+    /// The auditor takes a bundle, or returns it to a restored server. The witness signs its end.
+    Audit,
+    Node(usize, AtNode),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum AtNode {
+    Sync,
+    /// A kill or a full disk ends the sync after this number of deliveries. The tenant then applies its rules by hand.
+    BrokenSync(u8),
+    SyncAndAccept,
+    /// The tenant forgets its nth newest delivery by name.
+    Forget(u8),
+    NewMirror,
+    Backup,
+    OlderDisk,
+    ReplacedHome,
+}
+
+impl Event {
+    pub(crate) fn draw(random: &mut Rng) -> Self {
+        let nth = random.u8(0..5);
+        let node = random.usize(0..NODES);
+        match random.u8(0..100) {
+            0..38 => Self::Round(Change::draw(random)),
+            38..39 => Self::Silence(random.u8(1..100)),
+            39..40 => Self::WrongClock(random.i16(-400..400)),
+            40..43 => Self::ServerOutage,
+            43..45 => Self::Backup,
+            45..46 => Self::OlderServer,
+            46..50 => Self::ConfirmRestore,
+            50..52 => Self::LostStore,
+            52..55 => Self::Rot(nth),
+            55..58 => Self::MirrorOutage,
+            58..63 => Self::GapAtMirror(nth),
+            63..65 => Self::Audit,
+            65..87 => Self::Node(node, AtNode::Sync),
+            87..91 => Self::Node(node, AtNode::BrokenSync(nth)),
+            91..94 => Self::Node(node, AtNode::SyncAndAccept),
+            94..95 => Self::Node(node, AtNode::Forget(nth)),
+            95..97 => Self::Node(node, AtNode::NewMirror),
+            97..98 => Self::Node(node, AtNode::Backup),
+            98..99 => Self::Node(node, AtNode::OlderDisk),
+            _ => Self::Node(node, AtNode::ReplacedHome),
+        }
+    }
+}
