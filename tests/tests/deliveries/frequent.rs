@@ -133,6 +133,7 @@ fn key_that_is_found_late_gets_the_frequent_deliveries_that_the_history_had_drop
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn rules_spare_rows_that_came_and_went_while_the_node_was_away() {
     let (mut service, acme) = start(WISHES);
     run(&acme, "subscribe --keep-last 1").succeeded();
@@ -162,6 +163,7 @@ fn rules_spare_rows_that_came_and_went_while_the_node_was_away() {
 
 /// Slow, because the default rules begin after 30 rounds.
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn default_rules_keep_a_lost_table_for_a_node_that_is_away() {
     let (mut service, acme) = start(WISHES);
     service

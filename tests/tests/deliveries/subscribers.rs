@@ -193,6 +193,7 @@ fn kept_nights(nights: &[(u32, &str)]) -> (Vec<usize>, bool) {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn only_the_same_rows_repair_a_table() {
     for (third, kept) in [
         ((100, "'old'"), &[3][..]),
@@ -207,6 +208,7 @@ fn only_the_same_rows_repair_a_table() {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn second_loss_keeps_a_delivery_if_it_has_rows_that_no_kept_one_has() {
     for (text, kept) in [
         ("'old'", &[0, 3][..]),
@@ -278,6 +280,7 @@ fn sync_does_not_promise_to_keep_a_delivery_that_the_tenant_has_forgotten() {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn earlier_delivery_takes_the_place_of_the_last_before_a_loss_if_the_tenant_forgets_that() {
     let service = Service::start();
     let acme = service.acme();

@@ -96,6 +96,7 @@ fn thinned_ones_are_no_gap_and_need_no_mirror() {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn rules_wait_for_a_lost_one_behind_a_thinned_one() {
     let mut world = start();
     let first = world.acme.snapshot_cids().remove(0);

@@ -148,6 +148,7 @@ fn rules_spare_the_delivery_before_a_loss_of_files_that_new_ones_hide() {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
     let empty = || "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     // So that the source keeps its size, and only the table shows the loss.
@@ -180,6 +181,7 @@ fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn late_delivery_is_compared_with_one_that_the_rules_have_forgotten() {
     let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     let world = start_with(&[add("awl", 60), empty, add("bit", 50)]);
@@ -228,6 +230,7 @@ fn rules_wait_for_a_missing_delivery_until_it_comes_or_the_tenant_accepts_the_ga
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn accepted_gap_does_not_cover_a_loss_between_the_deliveries_that_fill_it() {
     let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     let world = start_with(&[add("awl", 1), add("adze", 60), empty, add("bit", 50)]);
@@ -283,6 +286,7 @@ fn status_warns_and_live_copies_wait_if_a_late_delivery_shows_a_loss_in_the_newe
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn late_delivery_between_a_good_and_a_smaller_one_decides_what_was_lost() {
     let keep = |count: u32| {
         format!(
@@ -326,6 +330,7 @@ fn outcome(home: &Sandbox, cids: &[String]) -> (Vec<usize>, bool) {
 }
 
 #[test]
+#[ignore = "long: the simulator checks this rule"]
 fn each_order_of_arrival_keeps_and_warns_of_the_same() {
     let rows = |count: u32| {
         format!(
