@@ -9,6 +9,8 @@ pub(crate) const NODES: usize = 2;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {
     Round(Change),
+    /// So many quiet rounds that the default rules begin, if the server has these.
+    BusyDay,
     /// Nothing runs for this number of hours.
     Silence(u8),
     /// The clock of the server is wrong by this number of days in its next round.
@@ -47,7 +49,8 @@ impl Event {
         let nth = random.u8(0..5);
         let node = random.usize(0..NODES);
         match random.u8(0..100) {
-            0..38 => Self::Round(Change::draw(random)),
+            0..37 => Self::Round(Change::draw(random)),
+            37..38 => Self::BusyDay,
             38..39 => Self::Silence(random.u8(1..100)),
             39..40 => Self::WrongClock(random.i16(-400..400)),
             40..43 => Self::ServerOutage,

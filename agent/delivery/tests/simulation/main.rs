@@ -14,7 +14,12 @@ mod node;
 mod server;
 mod world;
 
-use std::{env, ops::Range, thread};
+use std::{
+    env,
+    ops::Range,
+    sync::atomic::{AtomicBool, Ordering},
+    thread,
+};
 
 use self::{event::Event, world::World};
 
@@ -33,10 +38,11 @@ fn invariants_hold_after_each_event() {
     });
 
     let threads = thread::available_parallelism().map_or(1, usize::from);
+    let has_failed = &AtomicBool::new(false);
     let failure = thread::scope(|scope| {
         let spawn = |first| {
             let seeds = seeds.clone();
-            scope.spawn(move || first_failure(seeds, first, threads))
+            scope.spawn(move || first_failure(seeds, first, threads, has_failed))
         };
         let all: Vec<_> = (0..threads).map(spawn).collect();
         all.into_iter().find_map(|one| one.join().expect("ends"))
@@ -50,16 +56,24 @@ fn shrinking_leaves_only_the_events_that_a_failure_needs() {
     assert_eq!(shrink((0..100).collect(), fails), [3, 40]);
 }
 
-fn first_failure(seeds: Range<u64>, first: usize, step: usize) -> Option<String> {
-    seeds.skip(first).step_by(step).find_map(|seed| {
-        let mut random = fastrand::Rng::with_seed(seed);
-        let events: Vec<_> = (0..LIFE_EVENTS).map(|_| Event::draw(&mut random)).collect();
-        live(seed, &events).err()?;
+fn first_failure(
+    seeds: Range<u64>,
+    first: usize,
+    step: usize,
+    has_failed: &AtomicBool,
+) -> Option<String> {
+    let own = seeds.skip(first).step_by(step);
+    own.take_while(|_| !has_failed.load(Ordering::Relaxed))
+        .find_map(|seed| {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let events: Vec<_> = (0..LIFE_EVENTS).map(|_| Event::draw(&mut random)).collect();
+            live(seed, &events).err()?;
+            has_failed.store(true, Ordering::Relaxed);
 
-        let events = shrink(events, |events| live(seed, events).is_err());
-        let fault = live(seed, &events).err()?;
-        Some(format!("{fault}\nseed {seed}, with only {events:?}"))
-    })
+            let events = shrink(events, |events| live(seed, events).is_err());
+            let fault = live(seed, &events).err()?;
+            Some(format!("{fault}\nseed {seed}, with only {events:?}"))
+        })
 }
 
 fn live(seed: u64, events: &[Event]) -> Checked {

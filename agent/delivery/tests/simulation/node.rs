@@ -9,7 +9,9 @@ use std::{
 use serde_json::json;
 use souverain_delivery::{
     Contents,
-    rules::{Action, Arrival, Delivery, Gap, Inspector, Policy, Question, Series, next},
+    rules::{
+        Action, Arrival, Delivery, Gap, Inspector, Part, Policy, Question, Series, Spared, next,
+    },
     subscription::{Subscription, Trouble, View, findings},
 };
 
@@ -36,11 +38,14 @@ pub(crate) struct Node {
     arrived: Disk,
     /// For each delivery, the index up to which the tenant has accepted its losses.
     accepted: BTreeMap<u64, u64>,
+    /// Deliveries and parts of which the node has seen the repair.
+    repaired: Vec<(u64, Part)>,
 }
 
 struct Reader<'a> {
     disk: &'a Disk,
     arrived: &'a Disk,
+    repaired: &'a mut Vec<(u64, Part)>,
 }
 
 impl Node {
@@ -58,6 +63,7 @@ impl Node {
             lacking: BTreeSet::new(),
             arrived: Disk::new(),
             accepted: BTreeMap::new(),
+            repaired: Vec::new(),
         }
     }
 
@@ -143,6 +149,12 @@ impl Node {
             }
         }
 
+        let is_there = |seq: &u64| is_complete && source.send(*seq).is_some();
+        let skipped = self.subscription.arrivals.open_gaps().find(is_there);
+        require(skipped.is_none(), || {
+            format!("green means arrived: nobody asks for {skipped:?}")
+        })?;
+
         let tried = 0..self.subscription.handled;
         let outstanding = self.subscription.arrivals.outstanding(&log, PLAN, &tried);
         self.change(|series, reader| series.compact(&outstanding, reader));
@@ -215,6 +227,8 @@ impl Node {
                         format!("held stays held: {seq} had the last {lost:?}")
                     })?;
                 }
+                // A restore can bring back a delivery of which all sources have said that it is gone.
+                None if self.subscription.arrivals.gap(next) == Some(Gap::Closed) => {}
                 None => require(next.is_thinned || !can_get(next), || {
                     format!(
                         "held stays held: {seq} is forgotten before {} has come",
@@ -274,6 +288,15 @@ impl Node {
             || "red means act: a current node is overdue".to_owned(),
         )?;
 
+        let repaired = self
+            .subscription
+            .arrivals
+            .losses()
+            .find(|loss| self.has_seen_repair(loss));
+        require(repaired.is_none(), || {
+            format!("red means act: {repaired:?} was repaired")
+        })?;
+
         let mut backwards = self.arrived.iter().rev();
         let Some((&last, newest)) = backwards.next() else {
             return Ok(());
@@ -316,9 +339,14 @@ impl Node {
         let mut reader = Reader {
             disk: &self.arrived,
             arrived: &self.arrived,
+            repaired: &mut Vec::new(),
         };
         let Ok(_) = in_order.judge(&mut reader);
 
+        in_order
+            .verdict
+            .spared
+            .retain(|one| !self.has_seen_repair(one));
         let has_all = self.disk.len() == self.arrived.len();
         let is_same = in_order.verdict.good == own.verdict.good
             && (!has_all || in_order.verdict.spared == own.verdict.spared);
@@ -328,6 +356,10 @@ impl Node {
                 own.verdict, in_order.verdict
             )
         })
+    }
+
+    fn has_seen_repair(&self, loss: &Spared) -> bool {
+        loss.needs_consent && self.repaired.contains(&(loss.seq, loss.part.clone()))
     }
 
     fn arrival(&self, seq: u64, time_ms: u64) -> Arrival {
@@ -350,6 +382,7 @@ impl Node {
         let mut reader = Reader {
             disk: &self.disk,
             arrived: &self.arrived,
+            repaired: &mut self.repaired,
         };
         let Ok(()) = change(series, &mut reader);
 
@@ -371,7 +404,7 @@ impl Inspector for Reader<'_> {
         let (earlier, later) = question.pair();
         let old = earlier.and_then(|seq| self.disk.get(&seq));
         let both = old.zip(self.disk.get(&later));
-        Ok(match question {
+        let answer = match question {
             Question::OmitsNoMore { .. } => {
                 Some(earlier.is_none_or(|seq| self.arrived[&seq].data.lacks_file))
             }
@@ -382,6 +415,13 @@ impl Inspector for Reader<'_> {
             Question::Contains { part, .. } => {
                 both.map(|(old, new)| new.data.missing_in(&old.data, part.name()) == 0)
             }
-        })
+        };
+
+        if let Question::Repairs { earlier, part, .. } = question
+            && answer == Some(true)
+        {
+            self.repaired.push((*earlier, part.clone()));
+        }
+        Ok(answer)
     }
 }

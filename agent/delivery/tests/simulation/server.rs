@@ -34,7 +34,7 @@ pub(crate) struct Place {
 pub(crate) struct Server {
     pub(crate) home: Place,
     pub(crate) pause: Option<Pause>,
-    policy: Policy,
+    pub(crate) policy: Policy,
     /// Number of signatures in all histories.
     signatures: u64,
 }

@@ -94,6 +94,10 @@ impl World {
         let home = &mut self.server.home;
         match event {
             Event::Round(change) => self.round(change)?,
+            Event::BusyDay if self.server.policy.has_default_rules() => {
+                (0..30).try_for_each(|_| self.round(Change::Growth(0)))?;
+            }
+            Event::BusyDay => {}
             Event::Silence(hours) => self.now_ms += u64::from(hours) * HOUR_MS,
             Event::WrongClock(days) => self.skew_days = days,
             Event::ServerOutage => home.is_down ^= true,

@@ -1,6 +1,6 @@
 //! Leaves out the arrivals on which no verdict depends, so that a series stays short however many deliveries come.
 
-use std::{ops::Range, rc::Rc};
+use std::{mem, ops::Range, rc::Rc};
 
 use super::{Arrivals, Inspector, Question, Series};
 use crate::{Contents, TenantLog};
@@ -9,7 +9,10 @@ use crate::{Contents, TenantLog};
 const AFTER_GAP_MAX: usize = 30;
 
 /// Inspector that reads no rows or files, because a trial is not worth that.
-struct Cursory<'a, I>(&'a mut I);
+struct Cursory<'a, I> {
+    inspector: &'a mut I,
+    unanswered: Vec<Question>,
+}
 
 impl Arrivals {
     /// Returns the indexes of the deliveries of a plan that have not arrived, and still can.
@@ -42,6 +45,13 @@ impl Series {
             is_needed[next.saturating_sub(1)..end].fill(true);
         }
 
+        let mut cursory = Cursory {
+            inspector,
+            unanswered: Vec::new(),
+        };
+        self.clone().judge(&mut cursory)?;
+        let unanswered = mem::take(&mut cursory.unanswered);
+
         let all = self.arrivals.iter().zip(is_needed);
         let candidates = all.filter_map(|(one, is_needed)| (!is_needed).then_some(one.seq));
         for seq in candidates.collect::<Vec<_>>() {
@@ -56,17 +66,20 @@ impl Series {
             trial.arrivals.retain(|one| one.seq != seq);
             trial.verdict.lacking.remove(&seq);
             let expected = trial.verdict.clone();
-            trial.judge(&mut Cursory(inspector))?;
-            if trial.verdict == expected {
+            trial.judge(&mut cursory)?;
+            // The answer to a new question could change the verdict later.
+            let mut asked = cursory.unanswered.drain(..);
+            if asked.all(|one| unanswered.contains(&one)) && trial.verdict == expected {
                 *self = trial;
             }
         }
 
         let arrivals = &self.arrivals;
         let is_known = |seq: u64| arrivals.iter().any(|one| one.seq == seq);
-        self.answers.retain(|(question, _)| {
+        self.answers.retain(|(question, is_yes)| {
             let (earlier, later) = question.pair();
-            earlier.is_none_or(is_known) && is_known(later)
+            let is_repair = *is_yes && matches!(question, Question::Repairs { .. });
+            earlier.is_none_or(is_known) && (is_repair || is_known(later))
         });
         let last = self.accepted.last().copied();
         self.accepted
@@ -79,13 +92,18 @@ impl<I: Inspector> Inspector for Cursory<'_, I> {
     type Error = I::Error;
 
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, I::Error> {
-        self.0.contents(seq)
+        self.inspector.contents(seq)
     }
 
     fn answer(&mut self, question: &Question) -> Result<Option<bool>, I::Error> {
         match question {
-            Question::OmitsNoMore { .. } | Question::KeepsRows { .. } => self.0.answer(question),
-            Question::Repairs { .. } | Question::Contains { .. } => Ok(None),
+            Question::OmitsNoMore { .. } | Question::KeepsRows { .. } => {
+                self.inspector.answer(question)
+            }
+            Question::Repairs { .. } | Question::Contains { .. } => {
+                self.unanswered.push(question.clone());
+                Ok(None)
+            }
         }
     }
 }

@@ -226,7 +226,7 @@ impl<I: Inspector> Judge<'_, I> {
                 later: next.seq,
                 part: spared.part.clone(),
             };
-            if is_refilled && self.ask(question)? {
+            if self.was_repaired(good, &spared.part) || (is_refilled && self.ask(question)?) {
                 self.verdict.spared.retain(|other| *other != spared);
             }
         }
@@ -234,8 +234,11 @@ impl<I: Inspector> Judge<'_, I> {
         // A source can have passed the half again, and still lack much.
         for (name, before) in &good.sizes {
             let now = next.sizes.iter().find(|(other, _)| other == name);
-            if now.is_some_and(|(_, now)| *now < before - before / 10) {
-                self.spare(good, next, Part::Source(name.clone()));
+            let part = Part::Source(name.clone());
+            if now.is_some_and(|(_, now)| *now < before - before / 10)
+                && !self.was_repaired(good, &part)
+            {
+                self.spare(good, next, part);
             }
         }
 
@@ -243,6 +246,20 @@ impl<I: Inspector> Judge<'_, I> {
             self.report(Some(good.seq), next, Lack::Repair);
         }
         Ok(())
+    }
+
+    /// Returns true if any delivery has repaired a part. A late one does not undo that: the rules may have forgotten the good one since.
+    fn was_repaired(&self, good: &Arrival, part: &Part) -> bool {
+        self.answers
+            .iter()
+            .any(|(question, is_yes)| match question {
+                Question::Repairs {
+                    earlier,
+                    part: same,
+                    ..
+                } => *is_yes && *earlier == good.seq && same == part,
+                _ => false,
+            })
     }
 
     /// Keeps a delivery that was not good for what the next one lacks. A second loss can follow before the tenant has seen the first.
@@ -257,7 +274,9 @@ impl<I: Inspector> Judge<'_, I> {
                 later: bad.seq,
                 part: part.clone(),
             });
-            if !question.map_or(Ok(false), |question| self.ask(question))? {
+            if !self.was_repaired(bad, &part)
+                && !question.map_or(Ok(false), |question| self.ask(question))?
+            {
                 self.spare(bad, next, part);
                 self.report(Some(bad.seq), next, lack);
             }
