@@ -48,9 +48,12 @@ pub fn health(home: &Path, subscription: &Subscription) -> Result<Vec<Health>, D
         return Ok(all);
     }
 
-    // With this lock, work that has not ended was killed. Without it, the work goes on.
-    let turn = Lock::Turn.path(home, subscription)?;
-    let turn = FileLock::take(&turn, Access::Shared, Wait::Never);
+    // First, so that the file has all work of a process that has just ended.
+    let keeper = Lock::Keeper.path(home, subscription)?;
+    let is_tended = matches!(
+        FileLock::take(&keeper, Access::Exclusive, Wait::Never),
+        Ok(None)
+    );
     let live = LiveCopies::read(home, subscription)?;
     let erased = ErasureList::path(home)
         .metadata()
@@ -58,7 +61,7 @@ pub fn health(home: &Path, subscription: &Subscription) -> Result<Vec<Health>, D
     let judge = Judge {
         subscription,
         history: subscription.history(home)?,
-        is_updating: matches!(turn, Ok(None)),
+        is_tended,
         erased_ms: erased
             .ok()
             .and_then(|time| Timestamp::try_from(time).ok())
@@ -122,7 +125,8 @@ impl Health {
 struct Judge<'a> {
     subscription: &'a Subscription,
     history: TenantLog,
-    is_updating: bool,
+    /// True while a sync or an agent runs.
+    is_tended: bool,
     erasures: String,
     /// Time at which the home has last got erasures.
     erased_ms: Option<u64>,
@@ -182,9 +186,9 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns the time at which a copy that is behind breaks its promise. It has none if it was killed, or has never begun.
+    /// Returns the time at which a copy that is behind breaks its promise. It has no time unless a process looks after it.
     fn due_ms(&self, plan: &str, position: &Position) -> Option<u64> {
-        if !self.is_updating && (position.unfinished_ms.is_some() || position.held.is_none()) {
+        if !self.is_tended {
             return None;
         }
 
@@ -202,7 +206,14 @@ impl Judge<'_> {
         let lacks_erasures = held.is_some_and(|held| held.erasures != self.erasures);
         let erased_ms = self.erased_ms.filter(|_| lacks_erasures);
 
-        let times = [position.unfinished_ms, delivered_ms, erased_ms];
+        // A new copy is as late as the first delivery that the home remembers.
+        let series = self.subscription.arrivals.0.get(plan);
+        let first = series.and_then(|series| series.arrivals.first());
+        let first_ms = first
+            .filter(|_| held.is_none() && position.unfinished_ms.is_none())
+            .map(|one| one.time_ms);
+
+        let times = [position.unfinished_ms, delivered_ms, erased_ms, first_ms];
         let since_ms = times.into_iter().flatten().fold(now_ms(), u64::min);
         let short_ms = self.subscription.short_promise_ms(plan);
         Some(since_ms.saturating_add(short_ms.unwrap_or(LAG_MAX_MS)))

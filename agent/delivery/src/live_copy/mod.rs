@@ -80,6 +80,8 @@ pub struct Version {
 /// Locks, in the order in which a process takes them.
 #[derive(Clone, Copy, Debug)]
 pub enum Lock {
+    /// Shared by the syncs and agents that are going to update the copies.
+    Keeper,
     /// Covers an update of all copies, and the command after it.
     Turn,
     /// Covers the file and the targets. It is free while the command runs, which can thus verify them.
@@ -172,6 +174,7 @@ impl Lock {
     /// Returns the file to lock, and creates its directory.
     pub fn path(self, home: &Path, subscription: &Subscription) -> Result<PathBuf, DeliveryError> {
         let ending = match self {
+            Self::Keeper => "keeper.lock",
             Self::Turn => "turn.lock",
             Self::State => "lock",
         };

@@ -3,11 +3,15 @@
 use std::time::{Duration, Instant};
 
 use delivery::{
-    live_copy::{LiveCopies, erasures_digest},
+    live_copy::{LiveCopies, Lock, erasures_digest},
     subscription::Subscription,
 };
 use network::retry::Backoff;
 use snapshot::home::Home;
+use store::{
+    backing::{Access, Wait},
+    file_lock::FileLock,
+};
 
 use super::{Event, OnEvent, pause, retention};
 use crate::{Error, Session, live_copy, subscribe};
@@ -29,6 +33,7 @@ pub fn keep_copies_current(
 ) -> Result<(), Error> {
     let home = session.open_home()?;
     let mut subscription = subscribe::find(&home, Some(origin))?;
+    let _keeper = tend(&home, &subscription)?;
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, CHECK_INTERVAL);
     let mut known = subscription.arrivals.last().cloned();
     let mut due = Instant::now();
@@ -65,6 +70,12 @@ pub fn keep_copies_current(
         pause(session, POLL_INTERVAL)?;
     }
     Ok(())
+}
+
+/// Tells `status` that this process is going to update the live copies, until the result is dropped.
+pub(super) fn tend(home: &Home, subscription: &Subscription) -> Result<Option<FileLock>, Error> {
+    let path = Lock::Keeper.path(home.path(), subscription)?;
+    Ok(FileLock::take(&path, Access::Shared, Wait::Forever)?)
 }
 
 /// Returns true if a subscription may have a live copy or a command. [`follow`] then applies its rules.

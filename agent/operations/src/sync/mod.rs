@@ -118,6 +118,11 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         return followed_rounds::meet_all(session, &home, None);
     }
     let subscriptions = subscribe::matching(&home, name)?;
+    let followed = subscriptions
+        .iter()
+        .filter(|one| live::is_followed(&home, one));
+    // Without its lock, a copy only counts as late at once.
+    let _keepers: Vec<_> = followed.map(|one| live::tend(&home, one)).collect();
     let mut is_accepted = options.accept_smaller;
     for mut subscription in subscriptions.clone() {
         session.stop_if_interrupted()?;
