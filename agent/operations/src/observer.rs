@@ -15,6 +15,8 @@ use zeroize::Zeroizing;
 
 use crate::Error;
 
+/// Number of the texts of one code that a finding repeats.
+const TEXTS_MAX: usize = 5;
 /// Codes of the warnings which say that a result lacks data, or keeps data that should be gone.
 const GAPS: [&str; 28] = [
     "changed-file",
@@ -122,7 +124,7 @@ struct Tally {
     /// Number of other serious warnings.
     others: u64,
     /// Their codes.
-    other_codes: BTreeMap<&'static str, String>,
+    other_codes: BTreeMap<&'static str, Vec<String>>,
 }
 
 impl Reporter {
@@ -217,9 +219,11 @@ impl Reporter {
         self.tally().other_codes.keys().copied().collect()
     }
 
-    /// Returns the first text of each of the [`Self::unaccepted_codes`].
+    /// Returns the first few texts of each of the [`Self::unaccepted_codes`].
     pub(crate) fn unaccepted(&self) -> BTreeMap<&'static str, String> {
-        self.tally().other_codes.clone()
+        let tally = self.tally();
+        let all = tally.other_codes.iter();
+        all.map(|(code, texts)| (*code, texts.join("; "))).collect()
     }
 
     fn report(&self, code: &'static str, text: String, is_serious: bool) -> Result<(), Error> {
@@ -244,8 +248,10 @@ impl Reporter {
         let mut tally = self.tally();
         tally.others += u64::from(!is_accepted);
         if !is_accepted {
-            let first = tally.other_codes.entry(code);
-            first.or_insert_with(|| text.to_owned());
+            let texts = tally.other_codes.entry(code).or_default();
+            if texts.len() < TEXTS_MAX {
+                texts.push(text.to_owned());
+            }
         }
         is_accepted
     }

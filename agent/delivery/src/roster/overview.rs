@@ -96,7 +96,7 @@ impl Overview {
         self.tenants.iter().filter(move |status| {
             // The status names only one failed plan, so check this plan's record too.
             let record = status.tenant.plan(plan);
-            status.severity == Severity::Problem
+            status.needs_action()
                 && (status.plan.as_ref().is_none_or(|named| named == plan)
                     || record.is_some_and(|one| {
                         one.failure_cause().is_some()
@@ -129,8 +129,12 @@ impl Group {
         let tenants = Vec::from_iter(members.iter().map(|one| one.tenant.name.clone()));
         let count = tenants.len();
         let example = format!("{}: {}", first.tenant.name, first.text);
-        let text = if cause == Cause::Unowned {
-            first.text.clone()
+        let record = first.plan.as_ref().and_then(|plan| first.tenant.plan(plan));
+        let common = record
+            .and_then(PlanRecord::failure)
+            .filter(|_| cause == Cause::Unowned);
+        let text = if let Some(common) = common {
+            common.text.clone()
         } else if count == 1 {
             format!("tenant {example}")
         } else {
@@ -143,8 +147,10 @@ impl Group {
             };
             format!("{count} tenants {verb}: {names} ({example})")
         };
-        let hint = match first.plan.as_ref().and_then(|plan| first.tenant.plan(plan)) {
-            Some(plan) if count > 1 || first.hint.is_none() => retry_hint(plan, None),
+        let hint = match record {
+            Some(plan) if count > 1 || common.is_some() || first.hint.is_none() => {
+                retry_hint(plan, None)
+            }
             _ => first.hint.clone().unwrap_or_default(),
         };
         let command = match (&first.plan, cause) {
@@ -156,7 +162,11 @@ impl Group {
         let since_ms = members.iter().filter_map(|one| one.since_ms).min();
         Self {
             plan: first.plan.clone(),
-            severity: first.severity,
+            severity: if first.needs_action() {
+                Severity::Problem
+            } else {
+                first.severity
+            },
             tenants,
             since: since_ms.map(time),
             ..Self::new(cause, text, hint).with_command(&command)

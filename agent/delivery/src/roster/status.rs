@@ -100,7 +100,7 @@ impl Tenant {
         let newest = || self.plans.iter().max_by_key(|plan| plan.delivered_ms);
         let live = self.plans.iter().filter(is_live);
         (live.map(|plan| self.judge_plan(plan, now_ms)))
-            .min_by_key(|status| (status.is_healthy(), status.state))
+            .min_by_key(|status| (status.is_healthy(), status.cause.is_none(), status.state))
             .or_else(|| Some(self.judge_plan(newest()?, now_ms)))
             .unwrap_or_else(TenantStatus::waiting)
     }
@@ -153,9 +153,8 @@ impl Tenant {
                 ..TenantStatus::new(State::Overdue, plan.describe_delay(due_ms))
             },
             (Some(failure), _) if failure.cause == Cause::Unowned => TenantStatus {
-                severity: Severity::Problem,
-                hint: Some(retry_hint(plan, None)),
-                ..TenantStatus::failed(self.judge_arrival(plan).state, failure.clone())
+                cause: Some(Cause::Unowned),
+                ..self.judge_arrival(plan)
             },
             (Some(failure), _)
                 if self
@@ -303,6 +302,12 @@ impl TenantStatus {
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         self.severity != Severity::Problem
+    }
+
+    /// Returns true if the tenant, or the database that it shares with the others, needs the operator.
+    #[must_use]
+    pub fn needs_action(&self) -> bool {
+        !self.is_healthy() || self.cause == Some(Cause::Unowned)
     }
 
     /// Returns a status to which [`Tenant::into_status`] adds the tenant.

@@ -180,7 +180,7 @@ fn unexplained_failure(
             .tenant
             .plan(&plan.name)
             .and_then(|record| record.attempt.as_ref());
-        status.severity == Severity::Problem
+        status.needs_action()
             && (status.tenant.obstacle().is_some()
                 || attempt.is_some_and(|one| one.failure.is_some()))
     };

@@ -75,10 +75,11 @@ fn conceal(status: &mut TenantStatus) {
 }
 
 fn group_of_one(status: &TenantStatus) -> Option<Group> {
-    Some(Group {
-        text: format!("{}: {}", status.tenant.name, status.text),
-        ..Group::of(status.cause?, &[status])
-    })
+    let mut group = Group::of(status.cause?, &[status]);
+    if group.cause != Cause::Unowned {
+        group.text = format!("{}: {}", status.tenant.name, status.text);
+    }
+    Some(group)
 }
 
 /// Tenants for which a job that delivers is waiting or running.
