@@ -4,6 +4,7 @@ mod audit;
 mod each_tenant;
 mod erasures;
 mod faults;
+mod findings;
 mod frequent;
 mod gaps;
 mod gossip;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use delivery::{
-    Fingerprint, TenantLog,
+    Finding, Fingerprint, Severity, TenantLog,
     periods::{OpenPromise, time},
     rules::Series,
     subscription::{self, ShortPromise, Subscription},
@@ -159,6 +159,13 @@ pub(super) fn report(
         if let Some(text) = earlier_loss(session, &subscription, &node.log)? {
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
+            let hint = "ask the operator, or accept the loss";
+            found.add(Finding {
+                severity: Severity::Notice,
+                tenants: vec![subscription.tenant.clone()],
+                ..Finding::new("earlier_loss", text, hint)
+                    .with_command(&["sync", "--accept-smaller"])
+            });
         }
         if let Some(text) = open_gaps(&subscription, &node.log) {
             session.note(Printable(&text));
@@ -176,10 +183,8 @@ pub(super) fn report(
 
 /// Describes the missing deliveries for which the rules wait.
 fn open_gaps(subscription: &Subscription, log: &TenantLog) -> Option<String> {
-    let gaps = subscription
-        .arrivals
-        .before_gaps(log, subscription.handled)
-        .len();
+    // Deliveries for which a running sync has yet to ask are no gaps.
+    let gaps = subscription.arrivals.before_gaps(log, u64::MAX).len();
     (gaps > 0).then(|| format!(
         "gaps between the deliveries for {}, which could hide a loss: {gaps}; `souverain sync` asks again, and `--accept-smaller` accepts them",
         subscription.tenant

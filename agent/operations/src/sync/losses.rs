@@ -1,12 +1,17 @@
 //! Tells the tenant what its deliveries lack, and takes its consent.
 
+use std::collections::HashSet;
+
 use delivery::{
     TenantLog,
     rules::{Arrivals, Inspector, Lack, Series, Shortfall, is_gap, is_loss},
     subscription::Subscription,
 };
 use protocol::manifest::Omission;
-use snapshot::{catalog, home::Home};
+use snapshot::{
+    catalog::{self, circumstances, delivered::is_in_series},
+    home::Home,
+};
 
 use super::inspect::Reader;
 use crate::{
@@ -83,7 +88,17 @@ pub(super) fn accept(
         let name = subscription.series(plan);
         let seen = seen.0.get(plan).cloned().unwrap_or_default();
         let series = subscription.arrivals.series_mut(plan);
-        reader.change(&name, series, |series, reader| series.accept(&seen, reader))?;
+        reader.change(&name, series, |series, reader| {
+            series.accept(&seen, reader)?;
+            // Rules that the tenant passes to `forget` compare the rows themselves.
+            let newest = series.verdict.last.and_then(|seq| history.delivery(seq));
+            let held = catalog::listed(store)?;
+            let own = held.iter().filter(|one| is_in_series(&one.record, &name));
+            for one in own.filter(|one| newest.is_some_and(|newest| newest.root == one.root)) {
+                circumstances::accept_losses(store, &one.root)?;
+            }
+            Ok(())
+        })?;
     }
     subscription.save(home.path())?;
 
@@ -114,6 +129,7 @@ pub(super) fn accept(
 impl News<'_, '_> {
     fn tell(&mut self, found: &[Shortfall]) -> Result<(), Error> {
         let mut previous = None;
+        let mut named = HashSet::new();
         for arrival in &self.series.arrivals {
             let own: Vec<_> = found
                 .iter()
@@ -126,7 +142,16 @@ impl News<'_, '_> {
                 // A table that is gone takes the size of its source with it.
                 let is_explained = matches!(shortfall.lack, Lack::Size(_))
                     && own.iter().any(|one| matches!(one.lack, Lack::Rows(_)));
-                if !is_explained && self.is_news(shortfall) {
+                // In a backlog, each later delivery lacks the same.
+                let name = match &shortfall.lack {
+                    Lack::Rows(loss) => Some(&loss.table.name),
+                    Lack::Size(source) => Some(source),
+                    _ => None,
+                };
+                if !is_explained
+                    && self.is_news(shortfall)
+                    && name.is_none_or(|name| named.insert((shortfall.earlier, name)))
+                {
                     self.tell_shortfall(shortfall)?;
                 }
             }
@@ -189,7 +214,14 @@ impl News<'_, '_> {
                 "an older delivery has come late, and shows that in the delivery {root}, {what}"
             )
         };
-        self.session.warn("delivery-smaller", Printable(&text))
+        let mut losses = self.series.verdict.losses();
+        if losses.any(|one| Some(one.seq) == shortfall.earlier) {
+            return self.session.warn("delivery-smaller", Printable(&text));
+        }
+        self.session.note(Printable(&format!(
+            "{text}; a later delivery has that data again"
+        )));
+        Ok(())
     }
 
     /// Says that a good delivery is no repair, because the warnings that it is smaller end with it.
