@@ -23,6 +23,44 @@ fn continues_with_a_stored_roster() {
     continue_deliveries(&home);
 }
 
+#[test]
+fn subscriber_keeps_its_losses_and_gaps() {
+    for name in ["subscriber-1", "subscriber-2"] {
+        let home = OldHome::unpack(name);
+        let all = home.expected("deliveries");
+        let all: Vec<_> = all.lines().collect();
+        let kept_after = |script: &str| {
+            let listed = home.shell(&format!(
+                "export SOUVERAIN_HOME=acme; {script} >&2; souverain forget --keep-last 1 --yes >&2; souverain list"
+            ));
+            let nights = (0..all.len()).filter(|night| listed.stdout.contains(all[*night]));
+            (nights.collect::<Vec<_>>(), listed.stderr)
+        };
+
+        let (kept, said) = kept_after("{ souverain status || true; }");
+        assert_eq!(kept, [0, 3, 5], "{name}");
+        assert!(
+            said.contains("lost data of notes") && said.contains("could hide a loss: 1"),
+            "{said}"
+        );
+
+        let fill =
+            r#"for file in vault/*/snapshots/*.hidden; do mv "$file" "${file%.hidden}"; done"#;
+        let (kept, said) = kept_after(&format!("{fill}; {{ souverain sync || [ $? = 4 ]; }}"));
+        assert_eq!(kept, [0, 3, 5], "{name}");
+        assert!(
+            said.contains("has shrunk from 50 rows") && !said.contains("from 40 rows"),
+            "{said}"
+        );
+
+        assert_eq!(
+            kept_after("souverain sync --accept-smaller").0,
+            [5],
+            "{name}"
+        );
+    }
+}
+
 fn continue_deliveries(home: &OldHome) {
     home.assert_same_json("--home nowhere log deliveries acme.car", "periods.jsonl");
     let dumped = home.shell(
