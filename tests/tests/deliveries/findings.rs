@@ -113,3 +113,29 @@ fn consent_also_frees_the_rules_of_forget_and_a_repair_needs_none() {
     run(&acme, "forget --keep-last 1 --yes").succeeded();
     assert_eq!(acme.snapshot_cids().len(), 1);
 }
+
+#[test]
+fn loss_outlasts_the_lists_of_tables_that_have_shown_it() {
+    let service = Service::start();
+    service.migrate("ALTER TABLE tenants ADD logo; UPDATE tenants SET logo = randomblob(50000)");
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let night = |sql: &str| {
+        service.operator.sqlite("app.db", sql);
+        service.deliver();
+        sync(&acme)[0]["cid"].as_str().expect("text").to_owned()
+    };
+    let full = night("INSERT INTO notes (tenant_id) SELECT 1 FROM generate_series(1, 40)");
+    night("DELETE FROM notes");
+
+    std::fs::remove_dir_all(acme.home().join("delivery/files")).expect("removes");
+    for _ in 0..2 {
+        night("INSERT INTO notes (tenant_id) VALUES (1)");
+    }
+    assert!(acme.snapshot_cids().contains(&full));
+    assert!(!findings(&acme).is_empty());
+
+    run(&acme, "sync --accept-smaller").succeeded();
+    night("INSERT INTO notes (tenant_id) VALUES (1)");
+    assert_eq!(acme.snapshot_cids().len(), 1);
+}

@@ -45,6 +45,8 @@ impl Receiver<'_, '_> {
             let reported =
                 losses::report(self.session, self.home, self.subscription, history, &told);
             done.and(reported)?;
+            // The rules delete the lists of the arrivals that are left out now.
+            self.subscription.save(self.home.path())?;
         }
 
         self.note_gone(&progress.sources);

@@ -104,6 +104,8 @@ struct Judge<'a, I> {
     answers: Vec<(Question, bool)>,
     verdict: Verdict,
     found: Vec<Shortfall>,
+    /// True once a list of tables is gone or damaged. The losses of the last verdict then stand.
+    is_in_doubt: bool,
 }
 
 impl Series {
@@ -115,9 +117,13 @@ impl Series {
             answers: self.answers.clone(),
             verdict: Verdict::default(),
             found: Vec::new(),
+            is_in_doubt: false,
         };
         for arrival in &self.arrivals {
             judge.step(arrival)?;
+        }
+        if judge.is_in_doubt {
+            judge.keep_known_losses();
         }
 
         let Judge {
@@ -150,7 +156,9 @@ impl<I: Inspector> Judge<'_, I> {
         if omits_more {
             self.report(self.verdict.good, next, Lack::Omissions);
         }
-        let is_whole = found.lost.is_empty() && found.halved.is_empty() && !omits_more;
+        let was_lacking = self.is_in_doubt && self.series.verdict.lacking.contains(&next.seq);
+        let is_whole =
+            found.lost.is_empty() && found.halved.is_empty() && !omits_more && !was_lacking;
         let is_good = is_whole || self.series.accepted.contains(&next.seq);
 
         if let Some(good) = good {
@@ -182,6 +190,14 @@ impl<I: Inspector> Judge<'_, I> {
         Ok(())
     }
 
+    fn keep_known_losses(&mut self) {
+        for spared in &self.series.verdict.spared {
+            if !self.verdict.spared.contains(spared) {
+                self.verdict.spared.push(spared.clone());
+            }
+        }
+    }
+
     /// Compares two deliveries. Unknown tables and sizes show no loss.
     fn compare(&mut self, earlier: &Arrival, later: &Arrival) -> Result<Shrinkage, I::Error> {
         if later.follows == Some(earlier.seq) {
@@ -190,6 +206,7 @@ impl<I: Inspector> Judge<'_, I> {
 
         let old = self.inspector.contents(earlier.seq)?;
         let both = old.zip(self.inspector.contents(later.seq)?);
+        self.is_in_doubt |= both.is_none();
         let mut old = Summary::of_sizes(&earlier.sizes);
         let mut new = Summary::of_sizes(&later.sizes);
         if let Some(both) = &both {

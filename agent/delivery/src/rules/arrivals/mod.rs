@@ -207,6 +207,7 @@ impl Series {
             arrival.is_accepted |= !unseen.contains(&arrival.seq);
         }
         new.accepted.extend(self.verdict.last);
+        new.verdict.spared.retain(|one| unseen.contains(&one.seq));
 
         new.judge(inspector)?;
         *self = new;
