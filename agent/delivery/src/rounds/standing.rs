@@ -60,7 +60,7 @@ struct Check<'a> {
     notices: Vec<Notice>,
 }
 
-/// Updates the copy of the log of rounds, and checks the newest leaf. [`Standing::problem`] has the result.
+/// Updates the copy of the log of rounds, and checks the newest leaf. [`Standing::finding`] has the result.
 pub fn check(
     home: &Path,
     subscription: &mut Subscription,
