@@ -13,7 +13,7 @@ named! {
     }
 }
 
-/// One cause, however many tenants it affects. It is computed, and so ends with its cause.
+/// Problem or notice with one cause, for all tenants that it affects. It is computed, and so ends with its cause.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding<C> {
     pub cause: C,

@@ -1,4 +1,4 @@
-//! One cause is one finding, which ends with its cause.
+//! Checks that each cause gives one finding, which ends with it.
 
 use serde_json::{Value, json};
 use souverain_tests::{

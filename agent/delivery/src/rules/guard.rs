@@ -1,6 +1,6 @@
 //! Decides whether a log may get another signature. A server that has gone back in time must not write a second history.
 
-/// What others say about a log, or have yet to say.
+/// Answer of a node, bucket or mirror about a log, or the lack of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
     /// A checkpoint with the log's own signature has this size.

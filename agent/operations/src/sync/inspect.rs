@@ -24,7 +24,7 @@ use crate::{
     further_keys::FurtherKeys,
 };
 
-/// One in this many rows or bytes may differ after a repair, because the work of the tenant goes on.
+/// Divisor for the share of rows or bytes that may differ after a repair, because the tenant's work goes on.
 const CHANGED_ONE_IN: u64 = 10;
 
 pub(super) struct Reader<'a> {

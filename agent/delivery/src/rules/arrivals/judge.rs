@@ -97,7 +97,7 @@ pub enum Lack {
     Repair,
 }
 
-/// One pass over a series.
+/// State of a pass over a series.
 struct Judge<'a, I> {
     series: &'a Series,
     inspector: &'a mut I,
