@@ -149,8 +149,11 @@ impl Node {
             }
         }
 
-        let is_there = |seq: &u64| is_complete && source.send(*seq).is_some();
-        let skipped = self.subscription.arrivals.open_gaps().find(is_there);
+        let gaps = self.series().gaps.into_iter();
+        let asked = gaps.filter(|(_, gap)| is_complete && (is_server || *gap == Gap::Open));
+        let skipped = asked
+            .map(|(seq, _)| seq)
+            .find(|seq| source.send(*seq).is_some());
         require(skipped.is_none(), || {
             format!("green means arrived: nobody asks for {skipped:?}")
         })?;
@@ -227,7 +230,7 @@ impl Node {
                         format!("held stays held: {seq} had the last {lost:?}")
                     })?;
                 }
-                // A restore can bring back a delivery of which all sources have said that it is gone.
+                // All sources have called it gone. If one has it again, the node has not reached that source since.
                 None if self.subscription.arrivals.gap(next) == Some(Gap::Closed) => {}
                 None => require(next.is_thinned || !can_get(next), || {
                     format!(

@@ -37,7 +37,7 @@ impl Receiver<'_, '_> {
 
         // The operator can put such a delivery back.
         let is_promised = self.client.is_at_server() && history.keeps_promise(delivery);
-        let is_known = self.subscription.arrivals.gap(delivery) == Some(Gap::Open)
+        let is_known = self.subscription.arrivals.gap(delivery).is_some()
             && (is_damaged || matches!(cause, DeliveryError::Refused(_)))
             && !is_promised
             && !self.is_for_earlier_key(delivery);

@@ -70,7 +70,7 @@ pub struct Arrival {
 pub enum Gap {
     /// A source can still have it, so each sync asks again.
     Open,
-    /// No source has it. Only a new one opens the gap again.
+    /// No source has it. The node asks again only if one lists it, or if there is a new source.
     Closed,
 }
 

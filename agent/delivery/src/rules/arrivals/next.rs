@@ -39,7 +39,7 @@ pub enum Action<'a> {
 
 /// Returns the actions for the deliveries from an index on, and for the open gaps.
 ///
-/// Without `retries`, the node asks for an older gap only if the source lists it.
+/// The node asks for a closed gap only if the source lists it, as after a restore. Without `retries`, that holds for older open gaps too.
 #[must_use]
 pub fn next<'a>(
     log: &'a TenantLog,
@@ -64,7 +64,15 @@ pub fn next<'a>(
     for one in &log.deliveries {
         let gap = arrivals.gap(one);
         if one.seq < from && gap != Some(Gap::Open) {
-            actions.extend((gap.is_some() && one.is_thinned).then_some(Action::GiveUp(one)));
+            if gap.is_some() && one.is_thinned {
+                actions.push(Action::GiveUp(one));
+            } else if gap.is_some()
+                && retries
+                && let Some((roots, _)) = &*listed
+                && roots.contains(&one.root)
+            {
+                wanted.push(one);
+            }
             continue;
         }
 
