@@ -10,6 +10,7 @@ pub mod cosignature;
 pub mod detail;
 pub mod entry;
 pub mod fork;
+pub mod guard;
 pub mod keys;
 pub mod policy;
 pub mod proof;

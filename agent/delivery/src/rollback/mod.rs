@@ -23,7 +23,7 @@ pub use self::{
     lost::LostDeliveries,
     removal::{find_removals, record_removal},
     restore::{Decision, ask_mirrors, confirm, take_bundle},
-    review::Review,
+    review::{Awaited, Review},
 };
 pub(crate) use self::{
     first_use::ask_once,
@@ -31,6 +31,5 @@ pub(crate) use self::{
 };
 pub use crate::{
     roster::guard::{HINT, check, is_stopped, removal_hint},
-    rules::Awaited,
     server_holders::environment,
 };

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, path::Path};
 
+use protocol::log::guard::{Consent, Evidence, Signing, guard};
 use snapshot::home::Home;
 
 use crate::{
@@ -10,7 +11,6 @@ use crate::{
     bucket, files,
     pause::{Pause, Reason},
     recap::Recap,
-    rules::{Awaited, Consent, Evidence, Signing, guard},
 };
 
 #[derive(Clone, Debug)]
@@ -38,6 +38,28 @@ pub struct Review {
     pub(super) is_clear: bool,
 }
 
+/// Reason why the next signature could contradict a copy of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Awaited {
+    Silent {
+        node: String,
+    },
+    Claimed {
+        node: String,
+        entries: u64,
+    },
+    Proven {
+        entries: u64,
+    },
+    Bucket,
+    Mirror {
+        holder: String,
+    },
+    Forked,
+    /// The tenant was removed, and only the operator can take it back.
+    Removed,
+}
+
 impl Review {
     /// Describes a home for which [`is_stopped`](super::is_stopped) holds. Changes nothing.
     pub fn read(home: &Path) -> Result<Self, DeliveryError> {
@@ -63,12 +85,8 @@ impl Review {
         unknown.retain(|logged| subscribers.iter().all(|one| one.fingerprint != *logged));
         let mut revoked = pause.revoked.clone();
         revoked.extend(ended.iter().map(|one| one.fingerprint));
-        let consent = if pause.is_confirmed {
-            Consent::Confirmed
-        } else {
-            Consent::None
-        };
-        let signing = guard(recap.size, &evidence(home.path(), pause, recap)?, consent);
+        let consent = Consent::given_if(pause.is_confirmed);
+        let signing = guard(recap.size, evidence(home.path(), pause, recap)?, consent);
         let open = state.revocable();
         Ok(Self {
             reason: reason.text(),
@@ -89,7 +107,7 @@ impl Review {
             awaited: match signing {
                 Signing::Clear => Vec::new(),
                 Signing::Behind(awaited) => awaited,
-                Signing::Forked => vec![Awaited::Forked],
+                Signing::Forked(forked) => vec![forked],
             },
         })
     }
@@ -112,9 +130,14 @@ impl fmt::Display for Awaited {
 }
 
 /// Returns all that the nodes, the bucket and the mirrors have said since the pause began, and who has yet to answer.
-fn evidence(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Evidence>, DeliveryError> {
-    let mut seen = vec![Evidence::Proof(pause.proven)];
-    seen.extend(pause.is_forked.then_some(Evidence::Fork));
+fn evidence(
+    home: &Path,
+    pause: &Pause,
+    recap: &Recap,
+) -> Result<Vec<Evidence<Awaited>>, DeliveryError> {
+    let entries = pause.proven.saturating_sub(recap.size);
+    let mut seen = vec![Evidence::Size(pause.proven, Awaited::Proven { entries })];
+    seen.extend(pause.is_forked.then_some(Evidence::Fork(Awaited::Forked)));
     seen.extend(
         recap
             .was_removed
@@ -127,7 +150,10 @@ fn evidence(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Evidence>, 
 
     for node in recap.nodes().into_iter().map(str::to_owned) {
         seen.push(match pause.heard.get(&node) {
-            Some(&size) => Evidence::Claim { node, size },
+            Some(&size) => {
+                let entries = size.saturating_sub(recap.size);
+                Evidence::Size(size, Awaited::Claimed { node, entries })
+            }
             None => Evidence::Open(Awaited::Silent { node }),
         });
     }

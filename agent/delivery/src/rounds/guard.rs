@@ -1,11 +1,14 @@
-//! Keeps a restored server from forking its log of rounds.
+//! Collects the evidence about the log of rounds of a restored server, and asks the guard.
 //!
 //! Each node returns both logs at once, so the log waits as long as a restored tenant does, unless the holders show that it is
 //! complete. Each directory of tenants has a spare copy, for a restore of the server's home alone.
 
 use std::path::PathBuf;
 
-use protocol::log::checkpoint::UnverifiedCheckpoint;
+use protocol::log::{
+    checkpoint::UnverifiedCheckpoint,
+    guard::{Consent, Evidence, Signing, guard},
+};
 use tlog::{OwnLog, OwnPolicy, hosted, now_ms};
 
 use super::{Replica, RoundLog, intent, returning, witness};
@@ -73,16 +76,27 @@ impl RoundLog {
         &self,
         tenants: impl IntoIterator<Item = &'a Tenant>,
     ) -> Result<Option<Hold>, DeliveryError> {
-        Ok(if self.replica().fork()?.is_some() {
-            Some(Hold::Forked)
-        } else if self.is_paused()?
-            && let Some(hold) = self.hold_for_tenants(&Vec::from_iter(tenants))?
-        {
-            Some(hold)
-        } else if self.later_size()? > self.reader()?.head().size {
-            Some(Hold::Behind)
-        } else {
-            (returning::is_any(self) && self.is_paused()?).then_some(Hold::Returning)
+        let mut seen = Vec::new();
+        let mut consent = Consent::Given;
+        seen.extend(self.replica().fork()?.map(|_| Evidence::Fork(Hold::Forked)));
+        let is_paused = self.is_paused()?;
+        if is_paused {
+            let tenants = Vec::from_iter(tenants);
+            consent = Consent::given_if(all_confirmed(tenants.iter().copied()));
+            if consent == Consent::Given {
+                seen.extend(self.awaited_nodes(&tenants)?.map(Evidence::Open));
+            }
+        }
+        seen.push(Evidence::Size(self.later_size()?, Hold::Behind));
+        seen.extend(
+            (is_paused && returning::is_any(self)).then_some(Evidence::Open(Hold::Returning)),
+        );
+
+        Ok(match guard(self.reader()?.head().size, seen, consent) {
+            Signing::Clear => None,
+            Signing::Behind(_) if consent == Consent::Missing => Some(Hold::Restored),
+            Signing::Behind(holds) => holds.first().copied(),
+            Signing::Forked(hold) => Some(hold),
         })
     }
 
@@ -105,13 +119,10 @@ impl RoundLog {
     }
 
     /// Returns a reason if a restored tenant can have rounds that the log lacks.
-    fn hold_for_tenants(&self, tenants: &[&Tenant]) -> Result<Option<Hold>, DeliveryError> {
+    fn awaited_nodes(&self, tenants: &[&Tenant]) -> Result<Option<Hold>, DeliveryError> {
         let restored: Vec<_> = tenants.iter().filter(|one| is_restored(one)).collect();
         if restored.is_empty() {
             return Ok(None);
-        }
-        if !restored.iter().all(|one| only_waits(one)) {
-            return Ok(Some(Hold::Restored));
         }
         // Nodes expose holders that have missed rounds, or have gone back too: the log is then longer than announced.
         let has_nodes = |one: &Tenant| one.nodes > 0 && !one.has_left;
@@ -200,10 +211,7 @@ pub(super) fn check(
     }
     if log.is_paused()? {
         // A server with a successor is never confirmed, and stays as it is.
-        if tenants
-            .iter()
-            .all(|one| !is_restored(one) || only_waits(one))
-        {
+        if all_confirmed(tenants) {
             log.take_announced_locked()?;
         }
         witness::consult(log, &|part| log.take_locked(part))?;
@@ -236,6 +244,12 @@ pub(super) fn is_restored(tenant: &Tenant) -> bool {
 pub(super) fn only_waits(tenant: &Tenant) -> bool {
     is_restored(tenant)
         && Pause::read(&tenant.path).is_ok_and(|pause| pause.is_confirmed && !pause.is_forked)
+}
+
+fn all_confirmed<'a>(tenants: impl IntoIterator<Item = &'a Tenant>) -> bool {
+    tenants
+        .into_iter()
+        .all(|one| !is_restored(one) || only_waits(one))
 }
 
 fn size_of(checkpoint: &[u8]) -> u64 {

@@ -1,7 +1,6 @@
 //! The rules of deliveries, for the server and the subscriber alike. They use no files, sockets or clocks.
 
 mod arrivals;
-mod guard;
 mod log;
 mod loss;
 mod retain;
@@ -11,7 +10,6 @@ pub use self::{
         Action, Arrival, Arrivals, Gap, Inspector, Lack, Offer, Part, Question, Series, Shortfall,
         Sizes, Source, Spared, Verdict, next,
     },
-    guard::{Awaited, Consent, Evidence, Signing, guard},
     log::{Delivery, Promised, Subscribed, TenantLog},
     loss::{Explanation, Loss, Shrinkage, Summary, is_gap, is_loss, loss},
     retain::{ANY_TABLE, Holder, Holdings, Keep, Pin, Policy, Role, default_rules, retain},

@@ -8,11 +8,12 @@ use std::{
 use cid::Cid;
 use protocol::{
     block::{raw_cid, sha256},
-    log::entry::Action,
+    log::{
+        entry::Action,
+        guard::{Consent, Evidence, Signing, guard},
+    },
 };
-use souverain_delivery::rules::{
-    Awaited, Consent, Delivery, Evidence, Offer, Policy, Signing, Source, guard,
-};
+use souverain_delivery::rules::{Delivery, Offer, Policy, Source};
 
 use crate::{
     Checked,
@@ -136,29 +137,21 @@ impl Server {
             return Ok(());
         };
 
-        let mut seen = vec![Evidence::Proof(witnessed)];
+        let mut seen = vec![Evidence::Size(witnessed, ())];
         if mirror.is_down {
-            let holder = "mirror".to_owned();
-            seen.push(Evidence::Open(Awaited::Mirror { holder }));
+            seen.push(Evidence::Open(()));
         } else {
             self.home.log.take(&mirror.log)?;
         }
         for subscriber in &self.home.log.facts.subscribers {
-            let node = subscriber.node.clone();
-            seen.push(match pause.heard.get(&node) {
-                Some(&size) => Evidence::Claim { node, size },
-                None => Evidence::Open(Awaited::Silent { node }),
-            });
+            let heard = pause.heard.get(&subscriber.node);
+            seen.push(heard.map_or(Evidence::Open(()), |size| Evidence::Size(*size, ())));
         }
 
-        let consent = if pause.is_confirmed {
-            Consent::Confirmed
-        } else {
-            Consent::None
-        };
+        let consent = Consent::given_if(pause.is_confirmed);
         let has_all = seen.iter().all(|one| !matches!(one, Evidence::Open(_)))
             && witnessed <= self.home.log.size();
-        if guard(self.home.log.size(), &seen, consent) != Signing::Clear {
+        if guard(self.home.log.size(), seen, consent) != Signing::Clear {
             return require(!(has_all && pause.is_confirmed), || {
                 "red means act: one confirmation has not ended the restore".to_owned()
             });

@@ -17,6 +17,7 @@ use protocol::{
         chain::Chain,
         checkpoint::Checkpoint,
         entry::{Action, Control, Entry, EntryFields, Outcome, Session, Tenant, UnverifiedEntry},
+        guard::Consent,
         keys::recovery_commitment,
     },
     note::VerifierKey,
@@ -173,7 +174,7 @@ impl<'a> OwnLog<'a> {
             None => None,
         };
         if self.ignores_pause {
-            rollback_guard::check_observers(self.home.path(), writer.size())?;
+            rollback_guard::check(self.home.path(), writer.size(), Consent::Given)?;
         } else {
             rollback_guard::check_may_sign(self.home.path(), writer.size())?;
             copy_detection::check(self.home.path())?;

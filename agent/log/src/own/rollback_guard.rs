@@ -1,4 +1,4 @@
-//! Prevents a node from signing log entries if others have a newer or different version of its log.
+//! Keeps the evidence that members and witnesses have a newer or different version of the own log, and asks the guard.
 //!
 //! Three files in `HOME/log/own/` record the reasons:
 //!
@@ -18,6 +18,7 @@ use protocol::log::{
     checkpoint::{SignedCheckpoint, UnverifiedCheckpoint},
     cosignature::CosignerKey,
     fork::Fork,
+    guard::{Consent, Evidence, Signing, guard},
     tree,
 };
 use snapshot::disk::durable_file;
@@ -206,42 +207,41 @@ pub(crate) fn newer_size(home: &Path, size: u64) -> Result<Option<u64>, LogError
 /// Others have a newer version of the log, or the log was forked or is [paused](hosted).
 pub fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
     let _visit = visit(home)?;
-    check_observers(home, size)?;
-    if hosted::is_paused(home)? {
-        return Err(LogError::Paused);
-    }
-    Ok(())
+    check(home, size, Consent::given_if(!hosted::is_paused(home)?))
 }
 
-/// Checks that no member or witness contradicts a log of this size.
-pub(crate) fn check_observers(home: &Path, size: u64) -> Result<(), LogError> {
-    if let Some(proof) = forked(home) {
-        return Err(LogError::Forked { proof });
+/// Checks that no member or witness contradicts a log of this size, and that a restore has its consent.
+pub(crate) fn check(home: &Path, size: u64, consent: Consent) -> Result<(), LogError> {
+    match guard(size, evidence(home, size)?, consent) {
+        Signing::Clear => Ok(()),
+        Signing::Behind(reasons) => Err(reasons.into_iter().next().unwrap_or(LogError::Paused)),
+        Signing::Forked(reason) => Err(reason),
     }
-    if let Some(seen) = newer_checkpoint(home)? {
-        let seen = seen.checkpoint_unverified().size();
-        if seen > size {
-            return Err(LogError::Behind { seen, size });
-        }
+}
+
+fn evidence(home: &Path, size: u64) -> Result<Vec<Evidence<LogError>>, LogError> {
+    let mut all = Vec::new();
+    all.extend(forked(home).map(|proof| Evidence::Fork(LogError::Forked { proof })));
+    if let Some(checkpoint) = newer_checkpoint(home)? {
+        let seen = checkpoint.checkpoint_unverified().size();
+        all.push(Evidence::Size(seen, LogError::Behind { seen, size }));
     }
-    match contradicting_claim(home, size)? {
-        None => Ok(()),
-        Some(Claim {
-            kind,
-            seen,
-            witness,
-        }) => Err(match kind {
-            ClaimKind::MoreEntries => LogError::ClaimedNewer {
-                witness: witness.name().to_owned(),
+    if let Some(claim) = contradicting_claim(home, size)? {
+        let witness = claim.witness.name().to_owned();
+        let seen = claim.seen;
+        all.push(match claim.kind {
+            ClaimKind::MoreEntries => Evidence::Size(
                 seen,
-                size,
-            },
-            ClaimKind::OtherEntries => LogError::ClaimedFork {
-                witness: witness.name().to_owned(),
-                seen,
-            },
-        }),
+                LogError::ClaimedNewer {
+                    witness,
+                    seen,
+                    size,
+                },
+            ),
+            ClaimKind::OtherEntries => Evidence::Open(LogError::ClaimedFork { witness, seen }),
+        });
     }
+    Ok(all)
 }
 
 /// Stores a proof that the own log was forked.
