@@ -2,15 +2,12 @@
 
 use std::{collections::HashSet, path::Path};
 
-use protocol::log::{chain::Chain, checkpoint::UnverifiedCheckpoint};
-use store::{
-    Disk,
-    log::{LogReader, LogWriter},
-};
+use protocol::log::checkpoint::UnverifiedCheckpoint;
+use serde_bytes::ByteBuf;
+use store::{Disk, log::LogReader};
 use tlog::{
-    LogError,
-    excerpt::contradiction,
-    state::{continue_chain, is_control},
+    excerpt::{Excerpt, contains, contradiction},
+    replica::{self, Keep},
 };
 
 use crate::{
@@ -99,59 +96,63 @@ fn fetch(
         return Err(DeliveryError::Forked);
     }
     let directory = subscription.log_directory(home);
-    let (mut writer, _) = LogWriter::open(&directory, is_control)?;
-    let known = writer.reader()?;
-    let keys = known.as_ref().map(tlog::key_history).transpose()?;
-    let mut chain = keys.map(Chain::resume);
-    loop {
-        let (have, waits) = (writer.size(), false);
-        let from = have.saturating_sub(1);
-        let Answer::Log {
-            checkpoint,
-            first,
-            entries,
-            since,
-        } = client.ask(Ask::Log { from, waits })?
-        else {
-            return Err(unexpected());
-        };
-        let checkpoint = UnverifiedCheckpoint::parse(&checkpoint).map_err(|_| NOT_THE_LOG)?;
-        let size = checkpoint.checkpoint_unverified().size();
-        let mut entries = entries.into_iter().map(serde_bytes::ByteBuf::into_vec);
-        if have > 0 {
-            let overlap = entries.next().ok_or(NOT_THE_LOG)?;
-            if let Some(known) = known.as_ref().filter(|log| first < log.head().size) {
-                compare(home, subscription, known, client, first, &overlap)?;
-            }
-        }
-        let new = continue_chain(&mut chain, entries.collect(), size.saturating_sub(have))?;
-        let keys = chain.as_ref().map(Chain::keys).ok_or(NOT_THE_LOG)?;
-        if keys.origin().as_str() != subscription.origin() {
-            return Err(NOT_THE_LOG);
-        }
-        if !new.is_empty() {
-            writer.stage(&new)?;
-        }
-        if writer.size() < size && !new.is_empty() {
-            continue;
-        }
-        let (_, signed) = keys.verify(&checkpoint).map_err(|_| NOT_THE_LOG)?;
-        if size < have && !client.is_at_server() {
-            return Ok((known.ok_or(NOT_THE_LOG)?, since));
-        }
-        if size < have {
-            return Err(DeliveryError::RolledBack { size, seen: have });
-        }
-        if writer.size() != size || *signed.checkpoint().root() != writer.root() {
-            return Err(NOT_THE_LOG);
-        }
-        if writer.head().is_none_or(|head| head.size < size) {
-            let note = signed.to_string();
-            writer.publish(note.as_bytes())?;
-            tlog::witness_journal::append(&subscription.log_directory(home), note.as_bytes())?;
-        }
-        return Ok((writer.reader()?.ok_or(LogError::Empty)?, since));
+    let known = replica::open(&directory)?;
+    let have = known.as_ref().map_or(0, |log| log.head().size);
+    let (shown, since) = ask(subscription, client, have.saturating_sub(1))?;
+    if let Some(known) = known.as_ref().filter(|_| shown.first < have) {
+        let overlap = shown.entries.first().ok_or(NOT_THE_LOG)?;
+        compare(home, subscription, known, client, shown.first, overlap)?;
     }
+
+    let size = shown.size();
+    if size > have {
+        let entries = |next| match shown.entries_from(next) {
+            [] => ask(subscription, client, next).map(|(more, _)| more.entries_from(next).to_vec()),
+            entries => Ok(entries.to_vec()),
+        };
+        if let Some(signed) = replica::download(&directory, &shown.checkpoint, Keep::All, entries)?
+        {
+            tlog::witness_journal::append(&directory, signed.to_string().as_bytes())?;
+        }
+    }
+
+    let log = LogReader::open(&directory)?.ok_or(NOT_THE_LOG)?;
+    let keys = tlog::key_history(&log)?;
+    keys.verify(&shown.checkpoint).map_err(|_| NOT_THE_LOG)?;
+    if size < have && client.is_at_server() {
+        Err(DeliveryError::RolledBack { size, seen: have })
+    } else if size < have || contains(&log, size, shown.root())? {
+        Ok((log, since))
+    } else {
+        Err(NOT_THE_LOG)
+    }
+}
+
+/// Returns entries from an index on, or the last one of a shorter log. Also returns the index from which the subscriber can decrypt.
+fn ask(
+    subscription: &Subscription,
+    client: &Client,
+    from: u64,
+) -> Result<(Excerpt, u64), DeliveryError> {
+    let waits = false;
+    let Answer::Log {
+        checkpoint,
+        first,
+        entries,
+        since,
+    } = client.ask(Ask::Log { from, waits })?
+    else {
+        return Err(unexpected());
+    };
+    let excerpt = Excerpt {
+        checkpoint: UnverifiedCheckpoint::parse(&checkpoint).map_err(|_| NOT_THE_LOG)?,
+        first,
+        entries: entries.into_iter().map(ByteBuf::into_vec).collect(),
+    };
+    if excerpt.origin() != subscription.origin() {
+        return Err(NOT_THE_LOG);
+    }
+    Ok((excerpt, since))
 }
 
 /// Waits some seconds for a new entry. Returns true if the server's log has entries that the subscription has not handled, or is shorter.

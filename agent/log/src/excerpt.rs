@@ -1,6 +1,4 @@
-//! Compares a log with a part of somebody else's copy, and takes the entries that the own log lacks.
-
-use std::path::Path;
+//! Compares a log with a part of somebody else's copy.
 
 use protocol::log::{
     bundle::VerifiedBundle,
@@ -10,13 +8,9 @@ use protocol::log::{
     fork::{Evidence, Fork, Signer},
     tree::{self, Hash},
 };
-use store::log::{LogReader, LogWriter};
+use store::log::LogReader;
 
-use crate::{
-    LogError, hosted, key_history,
-    paths::own_dir,
-    state::{continue_chain, is_control},
-};
+use crate::{LogError, key_history, state::continue_chain};
 
 /// Checkpoint of a copy of a log, with some consecutive entries. Nothing of it is verified.
 #[derive(Clone, Debug)]
@@ -96,33 +90,9 @@ impl Excerpt {
         Ok(Relation::Unproven)
     }
 
-    /// Pauses the own log of a home, and appends the entries that continue it. Returns the index of the next one that it lacks.
-    ///
-    /// Signs nothing: the entries become readable with the checkpoint of the copy, once all have arrived.
-    pub fn append_to(&self, home: &Path) -> Result<u64, LogError> {
-        hosted::pause(home)?;
-        let (mut writer, staged) = LogWriter::open(&own_dir(home), is_control)?;
-        let keys = key_history(&writer.reader()?.ok_or(LogError::Empty)?)?;
-        let mut chain = Some(Chain::resume(keys));
-        let missing = self.size().saturating_sub(writer.size());
-        let mut entries = continue_chain(&mut chain, staged, missing)?;
-        let count = entries.len() as u64;
-        let offered = self.entries_from(writer.size() + count).to_vec();
-        entries.extend(continue_chain(&mut chain, offered, missing - count)?);
-        if entries.is_empty() {
-            return Ok(writer.size());
-        }
-        writer.stage(&entries)?;
-        if (writer.size(), &writer.root()) == (self.size(), self.root())
-            && let Some(chain) = &chain
-            && let Ok((_, signed)) = chain.keys().verify(&self.checkpoint)
-        {
-            writer.publish(signed.to_string().as_bytes())?;
-        }
-        Ok(writer.size())
-    }
-
-    fn entries_from(&self, index: u64) -> &[Vec<u8>] {
+    /// Returns nothing unless the excerpt has the entry with this index.
+    #[must_use]
+    pub fn entries_from(&self, index: u64) -> &[Vec<u8>] {
         let start = index.checked_sub(self.first);
         let entries = start.and_then(|start| self.entries.get(usize::try_from(start).ok()?..));
         entries.unwrap_or_default()

@@ -27,6 +27,7 @@ pub mod paths;
 mod policy;
 mod prove;
 mod publish;
+pub mod replica;
 mod search;
 mod standalone;
 pub mod state;

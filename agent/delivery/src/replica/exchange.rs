@@ -1,5 +1,7 @@
 //! The requests with which a copy brings itself and another one up to date.
 
+use tlog::replica::{Keep, download};
+
 use super::{REQUEST_FILL, Replica, forks::Weight};
 use crate::{DeliveryError, format::round::Part};
 
@@ -37,7 +39,8 @@ impl Replica {
             if take(&answer)? > self.size()?
                 && let Some(checkpoint) = self.checkpoint(&answer.checkpoint)
             {
-                self.download(&checkpoint, &mut ask)?;
+                let entries = |next| ask(next).map(|part| part.entries_from(next));
+                download(&self.directory, &checkpoint, Keep::OnlyOwn, entries)?;
                 take(&answer)?;
             }
             self.find_branch(&answer, take, &mut ask)?;

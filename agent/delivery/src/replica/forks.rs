@@ -5,10 +5,8 @@
 use protocol::{
     log::{
         checkpoint::SignedCheckpoint,
-        entry::UnverifiedEntry,
-        fork::{Blame, Evidence, Fork, Signer, UnverifiedFork},
+        fork::{Blame, Fork, UnverifiedFork},
         keys::KeyHistory,
-        tree::prove_prefix,
     },
     note::VerifierKey,
 };
@@ -16,7 +14,10 @@ use store::{
     Disk,
     log::{BUNDLE_WIDTH, LogReader},
 };
-use tlog::excerpt::contains;
+use tlog::{
+    comparison::{Comparison, Shown},
+    excerpt::contradiction,
+};
 
 use super::{Replica, bare};
 use crate::{DeliveryError, files, format::round::Part};
@@ -75,7 +76,7 @@ impl Replica {
         keys: &KeyHistory,
         part: &Part,
     ) -> Result<(), DeliveryError> {
-        if let Some(fork) = fork_of_entries(log, keys, part)? {
+        if let Some(fork) = fork_of_entries(log, part)? {
             self.keep_proof(fork.into())?;
         }
         if let Some(Ok(fork)) = part
@@ -125,34 +126,21 @@ impl Replica {
         keys: &KeyHistory,
         shown: SignedCheckpoint,
     ) -> Result<(), DeliveryError> {
-        let size = shown.checkpoint().size();
-        if size == 0 || contains(log, size, shown.checkpoint().root())? {
+        let signer = keys.keys().find(|key| shown.note().verify(key).is_ok());
+        let Some(signer) = signer.filter(|_| shown.checkpoint().size() > 0) else {
             return Ok(());
-        }
-        let both = [shown, self.head(log, keys)?];
-        let signers = both.each_ref().map(|one| {
-            keys.keys()
-                .find(|key| one.note().verify(key).is_ok())
-                .cloned()
-                .map(Signer::Log)
-        });
-        let checkpoints = both.map(Into::into);
-        let evidence = if size == log.head().size {
-            Evidence::Roots(checkpoints)
-        } else {
-            let hashes =
-                prove_prefix(size, log.head().size, |level, index| log.node(level, index))?;
-            Evidence::Growth {
-                checkpoints,
-                hashes,
-            }
         };
-        if let [Some(first), Some(second)] = signers
-            && let Ok(fork) = Fork::new(evidence, [first, second])
-        {
-            self.keep_proof(fork.into())?;
+        let shown = Shown {
+            checkpoint: &shown,
+            signer,
+            tree: None,
+            range: 0..0,
+            entry: &|_| None,
+        };
+        match shown.compare(log)? {
+            Comparison::Forked(fork) => self.keep_proof((*fork).into()),
+            _ => Ok(()),
         }
-        Ok(())
     }
 
     fn keep_proof(&self, fork: UnverifiedFork) -> Result<(), DeliveryError> {
@@ -206,11 +194,7 @@ impl Replica {
 }
 
 /// Returns the proof from the first entry of a part that differs.
-fn fork_of_entries(
-    log: &LogReader,
-    keys: &KeyHistory,
-    part: &Part,
-) -> Result<Option<Fork>, DeliveryError> {
+fn fork_of_entries(log: &LogReader, part: &Part) -> Result<Option<Fork>, DeliveryError> {
     let size = log.head().size;
     let width = BUNDLE_WIDTH as usize;
     for (first, shown) in (part.first..size)
@@ -223,23 +207,8 @@ fn fork_of_entries(
             .zip(shown)
             .position(|(known, shown)| known != shown.as_slice())
         {
-            return Ok(contradiction(
-                keys,
-                first + at as u64,
-                [&known[at], &shown[at]],
-            ));
+            return Ok(contradiction(log, first + at as u64, &shown[at])?);
         }
     }
     Ok(None)
-}
-
-fn contradiction(keys: &KeyHistory, index: u64, entries: [&[u8]; 2]) -> Option<Fork> {
-    let [known, shown] = entries.map(|bytes| UnverifiedEntry::parse(bytes).ok());
-    let signer =
-        Signer::Log(VerifierKey::new(keys.origin().as_str(), keys.key_at(index).as_bytes()).ok()?);
-    Fork::new(
-        Evidence::Entries(Box::new([known?, shown?])),
-        [signer.clone(), signer],
-    )
-    .ok()
 }

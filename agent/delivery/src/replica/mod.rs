@@ -3,7 +3,6 @@
 //! Parts come from strangers. Only a signature changes a copy, and no lock of it is held while a peer is asked.
 
 mod cosignatures;
-mod entries;
 mod exchange;
 mod forks;
 mod upheld;
@@ -19,6 +18,7 @@ use store::{
     log::{BUNDLE_WIDTH, LogReader},
 };
 use system::Status;
+use tlog::excerpt::Excerpt;
 
 pub(crate) use self::exchange::Take;
 use crate::{DeliveryError, files, format::round::Part};
@@ -121,7 +121,13 @@ impl Replica {
             && !part.entries.is_empty()
             && self.fork()?.is_none()
         {
-            wanted = self.append(part, &checkpoint)?;
+            self.create()?;
+            let excerpt = Excerpt {
+                checkpoint,
+                first: part.first,
+                entries: part.entries_from(part.first),
+            };
+            wanted = tlog::replica::take(&self.directory, &excerpt)?;
         }
         if let Some(log) = self.reader()? {
             let keys = tlog::key_history(&log)?;

@@ -154,7 +154,8 @@ impl Restore {
         }
         self.pause.proven = self.pause.proven.max(copy.size());
         self.save()?;
-        Ok(Some(copy.append_to(home)?).filter(|next| *next < copy.size()))
+        let next = tlog::replica::take(&tlog::paths::own_dir(home), copy)?;
+        Ok((next < copy.size()).then_some(next))
     }
 
     /// Begins the pause, or records its changes.

@@ -11,7 +11,6 @@ use std::{
 };
 
 use protocol::log::{
-    chain::Chain,
     checkpoint::UnverifiedCheckpoint,
     entry::{Action, Outcome, UnverifiedEntry},
     keys::{origin_of, recovery_commitment},
@@ -20,12 +19,12 @@ use snapshot::{
     home::{Home, log_keys::read_log_key},
     progress::Progress,
 };
-use store::log::{LogReader, LogWriter};
+use store::log::LogReader;
 use system::files;
 use tlog::{
     LogError, OwnLog, Recorded, entries_with, key_history, now_ms, open_own,
     paths::own_dir,
-    state::{continue_chain, is_control},
+    replica::{self, Keep},
 };
 
 use super::{NewHome, RecoveryError};
@@ -142,34 +141,22 @@ fn download(
     directory: &Path,
     progress: &Progress,
 ) -> Result<Option<LogReader>, RecoveryError> {
-    let (mut writer, _) = LogWriter::open(directory, is_control)?;
-    let mut chain = None;
-    while let Some((note, entries)) = peer.log(owner, writer.size(), progress)? {
-        let checkpoint = UnverifiedCheckpoint::parse(&note).map_err(LogError::from)?;
-        let size = checkpoint.checkpoint_unverified().size();
-        let valid = continue_chain(&mut chain, entries, size.saturating_sub(writer.size()))?;
-        let keys = chain.as_ref().map(Chain::keys);
-        let keys = keys.filter(|keys| *keys.origin() == owner.invite.origin());
-        let Some(keys) = keys.filter(|_| !valid.is_empty() && size <= ENTRIES_MAX) else {
-            return Err(RecoveryError::InvalidLog);
-        };
-        writer.stage(&valid)?;
-        if writer.size() == size {
-            let signed = keys.verify(&checkpoint).ok().map(|(_, signed)| signed);
-            let signed = signed.filter(|signed| *signed.checkpoint().root() == writer.root());
-            writer.publish(
-                signed
-                    .ok_or(RecoveryError::InvalidLog)?
-                    .to_string()
-                    .as_bytes(),
-            )?;
-            return Ok(writer.reader()?);
-        }
+    let Some((note, _)) = peer.log(owner, 0, progress)? else {
+        return Ok(None);
+    };
+    let checkpoint = UnverifiedCheckpoint::parse(&note).map_err(LogError::from)?;
+    let stated = checkpoint.checkpoint_unverified();
+    if *stated.origin() != owner.invite.origin() || stated.size() > ENTRIES_MAX {
+        return Err(RecoveryError::InvalidLog);
     }
-    match chain {
-        Some(_) => Err(RecoveryError::InvalidLog),
-        None => Ok(None),
-    }
+
+    let entries = |next| -> Result<_, RecoveryError> {
+        let part = peer.log(owner, next, progress)?;
+        Ok(part.map(|(_, entries)| entries).unwrap_or_default())
+    };
+    replica::download(directory, &checkpoint, Keep::All, entries)?
+        .ok_or(RecoveryError::InvalidLog)?;
+    Ok(LogReader::open(directory)?)
 }
 
 /// Fails if the log names a witness policy, or a member whose origin is not in `asked`.

@@ -48,6 +48,15 @@ impl Part {
         }
     }
 
+    /// Returns the entries from an index on, or all if they begin later.
+    pub(crate) fn entries_from(&self, index: u64) -> Vec<Vec<u8>> {
+        let entries = self
+            .entries
+            .iter()
+            .skip(index.saturating_sub(self.first) as usize);
+        entries.map(|entry| entry.to_vec()).collect()
+    }
+
     /// Returns a digest of all that the sender has.
     #[must_use]
     pub fn state(&self) -> ByteBuf {
