@@ -22,7 +22,7 @@ use crate::{
     pause::{Pause, own_log},
     roster::{
         RowChange,
-        guard::{roster_of, size_in_roster},
+        pauses::{roster_of, size_in_roster},
     },
 };
 

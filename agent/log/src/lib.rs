@@ -55,8 +55,8 @@ pub use last_cosignatures::last_quorum_s;
 pub use own::{
     Announce, Event, OwnLog, Recorded, check_disk_space, check_not_lost,
     copy_detection::confirm_move,
+    evidence::{check_may_sign, record_witness_answers},
     hosted,
-    rollback_guard::{check_may_sign, record_witness_answers},
 };
 pub use partial_tree::PartialTree;
 pub use paths::{open_followed, open_own};

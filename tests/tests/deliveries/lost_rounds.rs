@@ -6,7 +6,7 @@ use delivery::{
     client::Client,
     format::wire::Ask,
     roster::Roster,
-    rounds::{self, RoundLog, Sealed, guard::Hold},
+    rounds::{self, RoundLog, Sealed, hold::Hold},
     subscription,
 };
 use snapshot::home::Home;

@@ -120,7 +120,7 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     };
     // Neither a stale cache nor a restored home may overwrite a longer log.
     files::refresh(home)?;
-    crate::roster::guard::check(home)?;
+    crate::roster::pauses::check(home)?;
     let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
     let (size, mut bundle) = (log.head().size, Vec::new());
     let environment = &Environment::new([]);

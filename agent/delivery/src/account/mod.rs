@@ -33,7 +33,7 @@ use crate::{
     files,
     format::entries::{Receipt, frequent_mark, inline},
     lost_erasures,
-    roster::{Roster, guard},
+    roster::{Roster, pauses},
     rules::Delivery,
 };
 pub use crate::{
@@ -293,7 +293,7 @@ impl<'a> Account<'a> {
 
     /// Publishes entries that a killed process has written. Until then, readers miss them, and would log the same step again.
     pub fn settle_log(&self) -> Result<(), DeliveryError> {
-        guard::check(self.home.path())?;
+        pauses::check(self.home.path())?;
         tlog::confirm_log(self.home)?;
         OwnLog::new(self.home, self.session).record(now_ms(), &[])?;
         Ok(())
@@ -342,7 +342,7 @@ impl<'a> Account<'a> {
         if events.is_empty() {
             return Ok(());
         }
-        guard::check(self.home.path())?;
+        pauses::check(self.home.path())?;
         let has_followers = tlog::confirm_log(self.home)?;
         OwnLog::new(self.home, self.session).record(now_ms(), &events)?;
         Roster::write_through(self.home.path());

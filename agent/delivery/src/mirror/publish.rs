@@ -22,7 +22,7 @@ use super::{
 use crate::{
     DeliveryError, TenantLog, bucket, files,
     format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, Head, PLAIN_HEAD, SignedErasures},
-    roster::guard,
+    roster::pauses,
     rounds::{Prover, RoundLog},
     tail,
 };
@@ -90,7 +90,7 @@ impl Publisher {
     ) -> Result<Faults, DeliveryError> {
         let home = caller.home.path();
         // A restored home must not overwrite a longer log.
-        guard::check(home)?;
+        pauses::check(home)?;
         let _lock = files::lock(&files::path(home, "mirror.lock"))?;
         let is_own = holder.name.as_str() == Settings::TENANT_BUCKET;
         let Some(writer) =

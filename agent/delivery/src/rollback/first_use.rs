@@ -18,7 +18,7 @@ use super::{
     poll::{TIMEOUT, was_compared},
     shared,
 };
-use crate::{bucket, roster::guard::roster_of};
+use crate::{bucket, roster::pauses::roster_of};
 
 /// Time for which a silent holder is not asked for further homes.
 const SILENCE: Duration = Duration::from_secs(60);

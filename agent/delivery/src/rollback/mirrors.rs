@@ -23,7 +23,7 @@ use crate::{
     format::mirror::ENCRYPTED_FOLDER,
     lost_erasures,
     pause::own_log,
-    roster::guard::roster_of,
+    roster::pauses::roster_of,
     rounds::RoundLog,
     server_holders,
     tail::{self, Tail},

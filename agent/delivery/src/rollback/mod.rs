@@ -30,6 +30,6 @@ pub(crate) use self::{
     overtaken::{is_unconfirmed, mark_outdated, pause_for_holder},
 };
 pub use crate::{
-    roster::guard::{HINT, check, is_stopped, removal_hint},
+    roster::pauses::{HINT, check, is_stopped, removal_hint},
     server_holders::environment,
 };

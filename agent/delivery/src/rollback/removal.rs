@@ -13,7 +13,7 @@ use super::{
 use crate::{
     DeliveryError, files, homes,
     pause::Overruled,
-    roster::{Roster, guard::roster_of},
+    roster::{Roster, pauses::roster_of},
 };
 
 /// File with the time of the removal, in milliseconds since 1970.

@@ -17,7 +17,7 @@ use crate::{
     files, lost_erasures,
     pause::{Overruled, Pause, Reason, own_log},
     recap::Recap,
-    roster::{Roster, Tenant, guard::show_in_roster},
+    roster::{Roster, Tenant, pauses::show_in_roster},
 };
 
 /// The operator's answer to a [`Review`].

@@ -13,7 +13,7 @@ use store::backing;
 use super::{
     Cause, Heads, Result, Roster, Tenant,
     database::{self, Database},
-    guard, intake, lost_row,
+    intake, lost_row, pauses,
     places::{self, Place, local_name},
     reading::{self, Reading},
     recall, stamps,
@@ -394,7 +394,7 @@ impl Roster {
             return Ok(true);
         }
         // A pause that cannot be read still keeps the home from signing, and a round then names the error.
-        let pause = stamp.and_then(|_| guard::stop(path, local_name(path)).ok());
+        let pause = stamp.and_then(|_| pauses::stop(path, local_name(path)).ok());
         // A home that is behind can also be that of another tenant.
         let binding = lost_row::read(path).filter(|_| !matches!(reading, Reading::Behind));
         if matches!(reading, Reading::Sound(_)) {

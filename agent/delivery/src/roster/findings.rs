@@ -6,7 +6,7 @@ use cid::Cid;
 use snapshot::clock::now_ms;
 use store::{Store, StoreError};
 
-use super::{Attempt, Cause, Failure, PlanRecord, Result, Roster, Tenant, guard};
+use super::{Attempt, Cause, Failure, PlanRecord, Result, Roster, Tenant, pauses};
 
 const DAMAGED: &str = "the newest delivery is damaged";
 
@@ -108,7 +108,7 @@ fn report(home: &Path, is_damaged: impl Fn(Cid) -> Option<bool>) {
     if !tlog::hosted::is_hosted(home) {
         return;
     }
-    let Some((roster, name)) = guard::roster_of(home) else {
+    let Some((roster, name)) = pauses::roster_of(home) else {
         return;
     };
     let record = || {

@@ -1,6 +1,8 @@
 //! Decides the state of a tenant. Commands, the API, metrics and alerts only show it.
 
-use super::{Cause, Failure, PlanRecord, Result, Roster, Severity, State, StopKind, Tenant, guard};
+use super::{
+    Cause, Failure, PlanRecord, Result, Roster, Severity, State, StopKind, Tenant, pauses,
+};
 use crate::periods::time;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -229,7 +231,7 @@ impl Tenant {
             return Some(Failure {
                 cause: Cause::Rollback,
                 text: "it was removed, and its home has come back".to_owned(),
-                hint: Some(guard::removal_hint(self.local_name())),
+                hint: Some(pauses::removal_hint(self.local_name())),
             });
         }
         // Report a rollback first, because it prevents logging a decision about a row.
@@ -240,7 +242,7 @@ impl Tenant {
             None if self.is_behind => (
                 Cause::Rollback,
                 "its home went back in time: the roster knows a later state",
-                guard::HINT,
+                pauses::HINT,
             ),
             None => return None,
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::block::sha256;
 use tlog::{excerpt, now_ms};
 
-use super::{Growths, growth, guard, own::Names, reading};
+use super::{Growths, growth, hold, own::Names, reading};
 use crate::{
     DeliveryError,
     format::round::{Change, FreshPlans, Label, Leaf, LeafOutcome, Leaves},
@@ -75,7 +75,7 @@ impl Collector<'_> {
 
     /// Fails if the home cannot be fetched from a shared state: an outage must not show as a stopped tenant.
     fn change(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
-        let is_doubtful = tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant);
+        let is_doubtful = tenant.defect.is_some() || tenant.is_behind || hold::is_restored(tenant);
         if !is_doubtful && let Some(change) = self.repeat(tenant).or_else(|| self.grow(tenant)) {
             self.fresh.insert(change.label, fresh_plans(tenant));
             return Ok(Some(change));
@@ -105,7 +105,7 @@ impl Collector<'_> {
         };
         // An old leaf is better than none, which would hide the tenant from auditors.
         let keeps_leaf = match self.leaf(&label) {
-            Some(leaf) if guard::only_waits(tenant) => {
+            Some(leaf) if hold::only_waits(tenant) => {
                 !excerpt::contains(&log, leaf.size, &leaf.root)?
             }
             leaf => leaf.is_some(),

@@ -2,7 +2,7 @@
 
 use tlog::{OwnLog, Recorded};
 
-use super::{guard, own::RoundLog};
+use super::{hold, own::RoundLog};
 use crate::{DeliveryError, roster::Roster};
 
 /// Calls `record`, which must append only the change of the key.
@@ -16,12 +16,12 @@ pub fn change_key<E: From<DeliveryError>>(
         Some(roster) => (roster.tenants()?, roster.directories()?),
         None => Default::default(),
     };
-    if let Some(hold) = guard::check(log, &tenants, &directories, session)? {
+    if let Some(hold) = hold::check(log, &tenants, &directories, session)? {
         return Err(
             DeliveryError::not_allowed(hold.to_string(), "change the key afterwards").into(),
         );
     }
     let recorded = record(&OwnLog::new(&log.home()?, session).announced_by(log))?;
-    guard::update_spares(log, &directories);
+    hold::update_spares(log, &directories);
     Ok(recorded)
 }

@@ -12,7 +12,7 @@ mod collect;
 pub mod coverage;
 pub mod gossip;
 mod growth;
-pub mod guard;
+pub mod hold;
 mod intent;
 mod key_change;
 mod leaves;

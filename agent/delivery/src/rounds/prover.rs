@@ -16,7 +16,7 @@ use crate::{
         wire::{Answer, Refusal},
     },
     pause::own_log,
-    roster::{Roster, guard::roster_of},
+    roster::{Roster, pauses::roster_of},
 };
 
 /// Cache of the map of the newest round, for the requests of all tenants.

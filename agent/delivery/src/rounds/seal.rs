@@ -10,7 +10,7 @@ use super::{
     Growths, RoundLog, change_files,
     collect::Collector,
     growth,
-    guard::{self, Hold},
+    hold::{self, Hold},
     reading,
     recall::recall_short_promises,
 };
@@ -51,7 +51,7 @@ pub fn seal_with(
     recall_short_promises(roster)?;
     let tenants = roster.tenants()?;
     let directories = roster.directories()?;
-    if let Some(hold) = guard::check(log, &tenants, &directories, session)? {
+    if let Some(hold) = hold::check(log, &tenants, &directories, session)? {
         return Ok(Sealed::Held(hold));
     }
     let home = log.home()?;
@@ -97,7 +97,7 @@ pub fn seal_with(
         }],
     )?;
     log.keep_spare_changes(&directories, seq);
-    guard::update_spares(log, &directories);
+    hold::update_spares(log, &directories);
     if (!is_frequent || log.needs_cache(seq))
         && let Err(error) = log.cache(&leaves)
     {

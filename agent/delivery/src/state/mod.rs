@@ -10,11 +10,11 @@
 mod contents;
 mod find;
 pub mod format;
-mod guard;
 mod keys;
 mod ledger;
 pub mod refill;
 mod relocate;
+mod rivals;
 mod save;
 mod scan;
 mod succession;
@@ -24,9 +24,9 @@ mod writer;
 
 pub use self::{
     find::{Found, Search, find},
-    guard::{ask_for_hosted, ask_once},
     keys::{Trust, needs_vkey},
     ledger::{LastCopy, last_copies, send_anew},
+    rivals::{ask_for_hosted, ask_once},
     save::{Extent, claim, save},
     survey::{holders, stamp},
     unpack::{Destination, Unpacked, is_row},

@@ -21,9 +21,9 @@ use snapshot::{
 
 use super::{
     format::{Content, Layout, Part, PartName, Record, encode, hash},
-    guard,
     keys::{self, Signer},
     ledger::{self, Chain, LastCopy, Ledger, Position, SentHome},
+    rivals,
     scan::{Items, Scan},
     succession,
     survey::{self, Survey, home_stamp},
@@ -102,7 +102,7 @@ pub fn save(caller: Caller<'_>, extent: Extent) -> Result<Vec<(Name, String)>, D
     {
         tracing::warn!(%error, "cannot tell the members that this server has replaced another");
     }
-    guard::mark_current(&survey.directories, update.serial);
+    rivals::mark_current(&survey.directories, update.serial);
     let mut failures = Vec::new();
     for (settings, connected) in holders.iter().zip(connections) {
         let sent = connected.and_then(|connected| update.send(settings, connected));
@@ -149,7 +149,7 @@ pub fn claim(caller: Caller<'_>) -> Result<Vec<(Name, String)>, DeliveryError> {
             listed: Some(listed),
         }) = connected
             && let Ok(Some(last)) =
-                guard::newest_after(caller, &**holder, listed, 0, |part| part.ends_update)
+                rivals::newest_after(caller, &**holder, listed, 0, |part| part.ends_update)
         {
             position
                 .copies
@@ -191,7 +191,7 @@ fn connect<'a>(
     let mut holder = state::connect(caller, settings, timeout)?;
     let listed = holder.list()?;
     if let Some(listed) = &listed {
-        guard::compare(caller, settings, &*holder, listed, position)?;
+        rivals::compare(caller, settings, &*holder, listed, position)?;
     }
     Ok(Connected { holder, listed })
 }

@@ -7,13 +7,13 @@ use protocol::log::{checkpoint::SignedCheckpoint, replica::Input};
 use snapshot::home::Home;
 
 use super::{Follower, OwnLogState};
-use crate::{LogError, own::rollback_guard, state::signing_key};
+use crate::{LogError, own::evidence, state::signing_key};
 
 impl Follower {
     /// Handles a longer version of the own log. `can_recover` is true if the missing entries can be fetched.
     pub(super) fn on_newer_log(&mut self, seen: &SignedCheckpoint, can_recover: bool) {
         self.newer_size = seen.checkpoint().size();
-        if let Err(error) = rollback_guard::record_newer(&self.home, seen) {
+        if let Err(error) = evidence::record_newer(&self.home, seen) {
             return self.stop_agent(error);
         }
         if !can_recover {
@@ -69,8 +69,8 @@ impl Follower {
         let home = Home::open(&self.home).map_err(LogError::Key)?;
         let kept = self.files.load(&self.own)?.ok_or(LogError::Empty)?;
         let size = kept.edge.size();
-        rollback_guard::check_may_sign(&self.home, size)?;
-        rollback_guard::clear_newer(&self.home)?;
+        evidence::check_may_sign(&self.home, size)?;
+        evidence::clear_newer(&self.home)?;
         signing_key(&home, &kept.keys)?;
         Ok(size)
     }
@@ -84,7 +84,7 @@ impl Follower {
     pub(super) fn stop_behind(&mut self) {
         self.missing = None;
         let (seen, size) = (self.newer_size, self.own_size());
-        let error = rollback_guard::check_may_sign(&self.home, size);
+        let error = evidence::check_may_sign(&self.home, size);
         self.stop_agent(error.err().unwrap_or(LogError::Behind { seen, size }));
     }
 

@@ -47,7 +47,7 @@ use tokio::{
 };
 
 use self::files::Files;
-use crate::{LogError, now_ms, own::rollback_guard, paths::own_dir};
+use crate::{LogError, now_ms, own::evidence, paths::own_dir};
 
 /// Interval for checking whether the own log has grown, in case no command announced it.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -205,7 +205,7 @@ impl Follower {
             cosigned: Some(files.cosigned()?),
         };
         let kept = files.load(&own)?.ok_or(LogError::Empty)?;
-        let newer_size = rollback_guard::newer_size(home.path(), kept.edge.size())?;
+        let newer_size = evidence::newer_size(home.path(), kept.edge.size())?;
         let mut follower = Self {
             home: home.path().to_owned(),
             own: own.clone(),
@@ -530,7 +530,7 @@ impl Follower {
             Effect::Frozen { origin } if origin == self.own => {
                 // The proof has already been sent to the other members.
                 self.stop_agent(LogError::Forked {
-                    proof: rollback_guard::forked_file(&self.home),
+                    proof: evidence::forked_file(&self.home),
                 });
             }
             Effect::Frozen { origin } => {
@@ -658,7 +658,7 @@ impl Follower {
     fn store_fork(&mut self, ticket: Ticket, origin: &Origin, fork: &Fork, frozen: bool) -> Input {
         let kept = self.files.store_fork(origin, fork);
         let stops = frozen && *origin == self.own;
-        if stops && let Err(error) = rollback_guard::record_fork(&self.home, fork) {
+        if stops && let Err(error) = evidence::record_fork(&self.home, fork) {
             tracing::error!(
                 error = &error as &dyn Error,
                 "cannot record that the log was forked"

@@ -5,11 +5,11 @@
 
 pub(crate) mod copy_detection;
 mod disk_space;
+pub(crate) mod evidence;
 pub mod hosted;
 mod key_changes;
 mod lost_log;
 mod resume;
-pub(crate) mod rollback_guard;
 
 use cid::Cid;
 use protocol::{
@@ -161,7 +161,7 @@ impl<'a> OwnLog<'a> {
         let Some(reader) = open_own(self.home.path())? else {
             return Ok(self.record(now_ms, &[])?.vkey);
         };
-        rollback_guard::check_may_sign(self.home.path(), reader.head().size)?;
+        evidence::check_may_sign(self.home.path(), reader.head().size)?;
         Ok(key_history(&reader)?.key().clone())
     }
 
@@ -174,9 +174,9 @@ impl<'a> OwnLog<'a> {
             None => None,
         };
         if self.ignores_pause {
-            rollback_guard::check(self.home.path(), writer.size(), Consent::Given)?;
+            evidence::check(self.home.path(), writer.size(), Consent::Given)?;
         } else {
-            rollback_guard::check_may_sign(self.home.path(), writer.size())?;
+            evidence::check_may_sign(self.home.path(), writer.size())?;
             copy_detection::check(self.home.path())?;
         }
         let chain = self.recover(chain, &mut writer, recovered, now_ms)?;

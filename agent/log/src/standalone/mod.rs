@@ -21,7 +21,7 @@ use crate::{
     Answers, LogError, OwnPolicy, Witness, cache,
     follower::OwnLogState,
     key_history, open_own,
-    own::{check_not_lost, copy_detection, rollback_guard},
+    own::{check_not_lost, copy_detection, evidence},
     witness_client::cosign_with_timeout,
 };
 
@@ -113,7 +113,7 @@ pub fn submit_log(home: &Home) -> Result<bool, LogError> {
     }
     // A witness can know entries that another process has appended meanwhile.
     let size = open_own(home.path())?.map_or(0, |reader| reader.head().size);
-    rollback_guard::check_may_sign(home.path(), size)?;
+    evidence::check_may_sign(home.path(), size)?;
     Ok(answers.is_wanted)
 }
 
@@ -157,7 +157,7 @@ impl Observers {
         };
         if self.is_empty() {
             copy_detection::confirm(path);
-            return rollback_guard::check_may_sign(path, reader.head().size);
+            return evidence::check_may_sign(path, reader.head().size);
         }
         let wait = match copy_detection::is_copied(path)? {
             true => COPIED_TIMEOUT,
@@ -166,7 +166,7 @@ impl Observers {
         let is_confirmed = self.ask(home, &reader, Wanted::Agreement, wait)?.is_wanted;
         // Missing entries may have arrived.
         let size = open_own(path)?.map_or(0, |reader| reader.head().size);
-        rollback_guard::check_may_sign(path, size)?;
+        evidence::check_may_sign(path, size)?;
         if is_confirmed {
             copy_detection::confirm(path);
             return Ok(());
@@ -212,7 +212,7 @@ impl Observers {
         });
         let witnesses = answers?;
         cache::refresh(home.path())?;
-        rollback_guard::record_witness_answers(home.path(), &self.witnesses, &witnesses)?;
+        evidence::record_witness_answers(home.path(), &self.witnesses, &witnesses)?;
         Ok(ObserverAnswers {
             is_wanted: exchanged || witnesses.iter().any(Result::is_ok),
             witnesses,

@@ -22,7 +22,7 @@ use crate::{
     Answers, LogError, OwnPolicy, Witness,
     follower::{FollowerCommand, FollowerSender},
     key_history, open_own,
-    own::{copy_detection, rollback_guard},
+    own::{copy_detection, evidence},
     state::verified_checkpoint,
     witness_client::{
         CosignError, WITNESS_TIMEOUT, WitnessAddress, add_cosignatures, client,
@@ -194,7 +194,7 @@ fn record_answers(
     witnesses: &[Witness],
     answers: &Answers,
 ) -> Result<(), LogError> {
-    rollback_guard::record_witness_answers(home, witnesses, answers)?;
+    evidence::record_witness_answers(home, witnesses, answers)?;
     if answers.iter().any(Result::is_ok) {
         copy_detection::confirm(home);
     }
@@ -211,7 +211,7 @@ fn record_answers(
         let _ = follower.send(FollowerCommand::NewerCheckpoint(shown));
     }
     let size = open_own(home)?.map_or(0, |own| own.head().size);
-    match rollback_guard::check_may_sign(home, size) {
+    match evidence::check_may_sign(home, size) {
         Err(
             error @ (LogError::ClaimedNewer { .. }
             | LogError::ClaimedFork { .. }

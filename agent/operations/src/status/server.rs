@@ -4,7 +4,7 @@ use std::path::Path;
 
 use delivery::{
     periods,
-    rounds::{RoundLog, guard::Hold},
+    rounds::{RoundLog, hold::Hold},
     state,
 };
 use serde::Serialize;

@@ -6,7 +6,7 @@ pub use delivery::rollback::Decision;
 use delivery::{
     DeliveryError,
     rollback::{self, Review},
-    rounds::{RoundLog, guard::Hold},
+    rounds::{RoundLog, hold::Hold},
 };
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -8,7 +8,7 @@ use std::{
 use delivery::{
     homes,
     roster::{Cause, Roster},
-    rounds::{RoundLog, guard::SPARES},
+    rounds::{RoundLog, hold::SPARES},
     subscription,
 };
 use holders::copies::{Address, Settings};

@@ -25,8 +25,8 @@ use crate::{
     DeliveryError, files, homes,
     pause::Rival,
     rollback,
-    roster::guard::roster_of,
-    rounds::{RoundLog, guard::SPARES},
+    roster::pauses::roster_of,
+    rounds::{RoundLog, hold::SPARES},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -212,14 +212,14 @@ pub fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
 
 /// Checks that no member or witness contradicts a log of this size, and that a restore has its consent.
 pub(crate) fn check(home: &Path, size: u64, consent: Consent) -> Result<(), LogError> {
-    match guard(size, evidence(home, size)?, consent) {
+    match guard(size, read(home, size)?, consent) {
         Signing::Clear => Ok(()),
         Signing::Behind(reasons) => Err(reasons.into_iter().next().unwrap_or(LogError::Paused)),
         Signing::Forked(reason) => Err(reason),
     }
 }
 
-fn evidence(home: &Path, size: u64) -> Result<Vec<Evidence<LogError>>, LogError> {
+fn read(home: &Path, size: u64) -> Result<Vec<Evidence<LogError>>, LogError> {
     let mut all = Vec::new();
     all.extend(forked(home).map(|proof| Evidence::Fork(LogError::Forked { proof })));
     if let Some(checkpoint) = newer_checkpoint(home)? {
