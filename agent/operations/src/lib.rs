@@ -121,6 +121,7 @@ mod stored_secret;
 pub mod subject;
 pub mod subscribe;
 mod subscribed_keys;
+mod subscriptions;
 pub mod sync;
 mod temporary_snapshot;
 #[doc(hidden)]

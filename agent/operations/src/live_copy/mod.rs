@@ -7,7 +7,6 @@ mod check;
 mod database;
 mod folder;
 mod options;
-mod report;
 mod target;
 mod update;
 
@@ -16,11 +15,9 @@ use delivery::{live_copy::Lock, subscription::Subscription};
 use snapshot::home::Home;
 use store::file_lock::FileLock;
 
+pub use self::options::LiveOptions;
 pub(crate) use self::{check::verify, options::remove_all, update::update};
-pub use self::{
-    options::LiveOptions,
-    report::{Difference, Outcome, Report},
-};
+pub use crate::verify::live_copy::{Difference, Outcome, Report};
 use crate::{Error, Session};
 
 type OnReport<'a> = &'a mut dyn FnMut(&Report) -> Result<(), Error>;

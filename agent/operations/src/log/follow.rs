@@ -11,7 +11,7 @@ use protocol::{log::entry::Action, note::VerifierKey};
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{Error, Session, followed_rounds, subscribe};
+use crate::{Error, Session, followed_rounds, subscriptions};
 
 use super::parse_origin;
 
@@ -53,7 +53,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
         Replica::in_home(home.path(), key.name())?.create()?;
         (key.name().to_owned(), Some(key.name().to_owned()))
     } else {
-        let subscription = subscribe::find(&home, Some(&options.log))?;
+        let subscription = subscriptions::find(&home, Some(&options.log))?;
         (
             subscription.origin().to_owned(),
             subscription.standing.origin().map(str::to_owned),

@@ -104,7 +104,7 @@ pub(super) fn round_log(session: &Session) -> Result<RoundLog, Error> {
 pub(super) fn resolve_origin(session: &Session, given: &str) -> Result<Cid, Error> {
     let peer = session.find_peer(given)?;
     if let (None, Some(home)) = (&peer, session.open_home_if_any()?)
-        && let Ok(subscription) = crate::subscribe::find(&home, Some(given))
+        && let Ok(subscription) = crate::subscriptions::find(&home, Some(given))
     {
         return parse_origin(subscription.origin());
     }

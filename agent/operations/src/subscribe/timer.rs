@@ -36,7 +36,7 @@ pub fn describe(session: &Session, program: &Path) -> Result<Report, Error> {
 
 /// Lets the system run `program` each hour, to get the deliveries and to show a notice if one is overdue.
 pub fn install(session: &Session, program: &Path) -> Result<Report, Error> {
-    super::matching(&session.open_home()?, None)?;
+    crate::subscriptions::matching(&session.open_home()?, None)?;
     let scheduler = scheduler()?;
     let timer = timer(session, &scheduler, program)?;
     let report = report(&scheduler, &timer)?;

@@ -14,7 +14,7 @@ use store::{
 };
 
 use super::{Event, OnEvent, pause, retention};
-use crate::{Error, Session, live_copy, subscribe};
+use crate::{Error, Session, live_copy, subscribe, subscriptions};
 
 /// Interval for looking into the home for new deliveries, erasures and settings.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,7 +32,7 @@ pub fn keep_copies_current(
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     let home = session.open_home()?;
-    let mut subscription = subscribe::find(&home, Some(origin))?;
+    let mut subscription = subscriptions::find(&home, Some(origin))?;
     let _keeper = tend(&home, &subscription)?;
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, CHECK_INTERVAL);
     let mut known = subscription.arrivals.last().cloned();

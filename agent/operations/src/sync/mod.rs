@@ -35,7 +35,7 @@ pub use self::{live::keep_copies_current, notice::notify_of_problem};
 use crate::{
     Error, Session, followed_rounds, forget, live_copy,
     shown_keys::Turn,
-    subscribe, subscribed_keys,
+    subscribe, subscribed_keys, subscriptions,
     text::{Printable, as_text},
 };
 
@@ -117,7 +117,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     if name.is_none() && followed_rounds::only_follows(home.path())? {
         return followed_rounds::meet_all(session, &home, None);
     }
-    let subscriptions = subscribe::matching(&home, name)?;
+    let subscriptions = subscriptions::matching(&home, name)?;
     let followed = subscriptions
         .iter()
         .filter(|one| live::is_followed(&home, one));
@@ -169,7 +169,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 /// Returns when the subscription ends or gets other addresses, and fails when the session is interrupted.
 pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
-    let mut subscription = subscribe::find(&home, Some(origin))?;
+    let mut subscription = subscriptions::find(&home, Some(origin))?;
     let mut client = Client::new(&home, &subscription, session.progress.stop.clone())?;
     let mut routes = subscription.routes();
     let addresses = subscription.addresses.clone();

@@ -4,6 +4,8 @@ mod at_holder;
 mod audit_results;
 mod blocks;
 mod file_kind;
+#[doc(hidden)]
+pub mod live_copy;
 mod repair;
 mod statement;
 mod tenants;
@@ -19,7 +21,6 @@ use self::{file_kind::FileKind, tenants::Chosen};
 use crate::{
     Error, ErrorCode, Session, history,
     input::{KeyOptions, Located, Percentage, SnapshotInput},
-    live_copy,
     log::{
         self,
         fork::ProvenFork,
@@ -110,7 +111,7 @@ pub fn run(
 ) -> Result<(), Error> {
     options.check()?;
     if options.live_copies {
-        return live_copy::verify(session, options.repair, &mut |report| {
+        return crate::live_copy::verify(session, options.repair, &mut |report| {
             on_event(Event::LiveCopy(report))
         });
     }

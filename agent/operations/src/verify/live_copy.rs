@@ -53,14 +53,14 @@ pub enum Difference {
 }
 
 impl Report {
-    pub(super) fn add(&mut self, difference: Difference) {
+    pub(crate) fn add(&mut self, difference: Difference) {
         self.differing += 1;
         if self.differences.len() < NAMED_MAX {
             self.differences.push(difference);
         }
     }
 
-    pub(super) fn add_file(&mut self, path: &[u8], deleted: bool) {
+    pub(crate) fn add_file(&mut self, path: &[u8], deleted: bool) {
         let file = String::from_utf8_lossy(path).into_owned();
         self.add(Difference::File { file, deleted });
     }
