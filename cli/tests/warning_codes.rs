@@ -33,7 +33,14 @@ fn page_lists_every_code() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let read = |file: &str| fs::read_to_string(root.join(file)).expect(file);
     let mut codes = BTreeSet::new();
-    for sources in ["cli/src", "agent/operations/src", "agent/serve/src"] {
+    for sources in [
+        "cli/src",
+        "agent/common/src",
+        "agent/operator/src",
+        "agent/subscriber/src",
+        "agent/operations/src",
+        "agent/serve/src",
+    ] {
         collect(&root.join(sources), &mut codes);
     }
     let kinds = read("protocol/src/manifest/warning.rs");
@@ -41,7 +48,7 @@ fn page_lists_every_code() {
     codes.extend(of_sources.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())));
 
     // A round adds this one to the warnings of a tenant whose session has ended.
-    let batch = read("agent/operations/src/run/deliver/batch.rs");
+    let batch = read("agent/operator/src/run/deliver/batch.rs");
     let missed = batch.split("CHANGE_MISSED: &str = \"").skip(1);
     codes.extend(missed.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())));
 

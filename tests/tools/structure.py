@@ -16,6 +16,8 @@ FOLDERS = ["protocol", "store", "agent", "cli"]
 RULES = ("masking", "owners", "persons")
 # Crates that a crate must not depend on.
 BARRED = {
+    "agent/operator": {"subscriber"},
+    "agent/subscriber": {"operator"},
     "cli": {"connectors", "network", "store", "tables", *RULES},
     **{f"store/{crate}": {"connectors", "rusqlite"} for crate in RULES},
     "store/tables": {"connectors", "rusqlite", "store", "tempfile", *RULES},
@@ -36,7 +38,7 @@ MAY_NAME_ENGINES = (
     "store/snapshot/src/location.rs",
     # The quickstart makes a sample database, and compares it with its copy.
     "cli/src/commands/quickstart/",
-    "agent/operations/src/compare.rs",
+    "agent/common/src/compare.rs",
 )
 # The crate that knows the operating system, and what only it may name.
 SYSTEM = "system"

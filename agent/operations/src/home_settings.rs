@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use common::Error;
+use operator::plan;
 use owners::map::Map;
 use snapshot::{federation::Federation, places::Places};
-
-use crate::{Error, plan};
 
 /// Fails if the home could not read `text` at `path`. Errors name the file `from`. Accepts all other files.
 pub fn check(

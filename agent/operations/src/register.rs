@@ -10,16 +10,15 @@ use audit::{
     output::register::{HTML_START, MARKDOWN_START},
     register::{JSON_START, Offer, Register, Table},
 };
+use common::{
+    Error, Session,
+    output_file::{OutputFile, cannot_write},
+};
+use operator::plan::{self, Plan};
 use owners::tenant::FilePattern;
 use protocol::log::entry::{Action, Outcome};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
-
-use crate::{
-    Error, Session,
-    output_file::{OutputFile, cannot_write},
-    plan::{self, Plan},
-};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]

@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf, slice};
 
+use common::{Error, ErrorCode, Session, input::KeyOptions};
 use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use snapshot::{
@@ -12,7 +13,6 @@ use system::Status;
 use zeroize::Zeroizing;
 
 use super::open_home;
-use crate::{Error, ErrorCode, Session, input::KeyOptions};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

@@ -10,9 +10,8 @@ use audit::{
     output::{html, oscal, page::Page},
     text::Language,
 };
+use common::{Error, output_file::OutputFile};
 use snapshot::home::Home;
-
-use crate::{Error, output_file::OutputFile};
 
 const RESULTS_START: &str = "{\n  \"assessment-results\": {";
 const ENVELOPE_START: &str = "{\n  \"payload\": \"";

@@ -11,17 +11,17 @@ use std::{env, path::PathBuf};
 
 use audit::{Inputs, RecordedAudit, Report, Status, envelope, quote, text::Language};
 use cid::Cid;
+use common::{
+    Error, ErrorCode, Session,
+    hosted::{Hosted, Needs},
+};
 use delivery::roster::Severity;
+use operator::plan::{self, LastRun};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home};
 
 use self::files::ReportFiles;
-use crate::{
-    Error, ErrorCode, Session,
-    hosted::{Hosted, Needs},
-    plan::{self, LastRun},
-};
 
 /// Directories below HOME in which people usually keep identities.
 const KEY_DIRECTORIES: [&str; 5] = ["", ".ssh", ".age", ".config/age", ".config/sops/age"];
@@ -240,7 +240,7 @@ fn read_plans(home: &std::path::Path, hosted: Option<&Hosted>) -> Result<Vec<aud
     let plans = plan::read(home)?.into_iter().map(|plan| {
         let mut last_run = LastRun::read(home, &plan.name)?;
         if let Some(hosted) = hosted {
-            last_run = hosted.amend(&plan.name, last_run);
+            last_run = last_run.map(|run| run.amended(hosted, &plan.name));
         }
         Ok(audit::Plan {
             delivered: last_run

@@ -1,10 +1,9 @@
 //! Declares where holders are.
 
+use common::{Error, Session, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::places::{Country, Place, Places};
-
-use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

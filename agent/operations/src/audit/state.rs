@@ -4,12 +4,12 @@ use audit::{
     Status,
     statement::{Claim, QUESTIONS, Statement},
 };
+use common::{Error, Session, input::nearest, text::Printable};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{federation::Federation, home::Home, places};
 
 use super::{inputs, open_home, place::holder_name};
-use crate::{Error, Session, input::nearest, text::Printable};
 
 /// Maximum length of a name or an answer, in characters.
 const TEXT_LEN_MAX: usize = 2000;

@@ -3,6 +3,10 @@
 use std::collections::BTreeMap;
 
 use cid::Cid;
+use common::{
+    Error,
+    text::{day, in_seconds},
+};
 use holders::copies::{CopyRecord, CopyState, Due, Records, Settings, UnnamedCopies};
 use jiff::SignedDuration;
 use snapshot::{
@@ -14,10 +18,6 @@ use snapshot::{
 use store::Store;
 
 use super::{Event, OnEvent, exports::past_time};
-use crate::{
-    Error,
-    text::{day, in_seconds},
-};
 
 /// Time after which a copy that is still not complete counts as a problem.
 const PENDING_TIME_MAX: SignedDuration = SignedDuration::from_hours(26);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cid::Cid;
+use common::Error;
 use jiff::Timestamp;
 use snapshot::{
     catalog::{
@@ -15,7 +16,6 @@ use snapshot::{
 use store::Store;
 
 use super::copies::Copies;
-use crate::Error;
 
 /// Snapshot that this home has exported.
 pub(super) struct Export {

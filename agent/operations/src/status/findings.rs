@@ -1,8 +1,7 @@
 //! The list of all findings of a home.
 
+use common::{Error, text::Printable};
 use delivery::Severity;
-
-use crate::{Error, text::Printable};
 
 /// A finding with the name of its cause.
 pub type Finding = delivery::Finding<&'static str>;

@@ -1,12 +1,12 @@
 //! Finds the state of the copies that this node holds for others.
 
+use common::{Error, peer::Hold};
 use holders::holding::{Account, Attempt};
 use jiff::Timestamp;
 use serde::Serialize;
 use snapshot::home::Home;
 
 use super::{Event, OnEvent};
-use crate::{Error, peer::Hold};
 
 /// Copies that this node holds for one owner.
 #[derive(Serialize)]

@@ -15,25 +15,25 @@ mod witnessed;
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
+use common::{
+    Error, Session,
+    erased_keys::{self, Unconfirmed},
+    hosted::Hosted,
+    input::Age,
+    text::{Printable, SourceLabels},
+};
 use delivery::{Severity, roster::Cause};
 use jiff::{Timestamp, tz::TimeZone};
+use operator::plan::{self, LastRun, Plan};
 use snapshot::{
     catalog::{self, SourceId},
     clock,
     retention::ClockDoubt,
 };
 use store::{Store, free_space};
+use subscriber::live_copy;
 
 use self::{copies::Copies, exports::Export, findings::Findings};
-use crate::{
-    Error, Session,
-    erased_keys::{self, Unconfirmed},
-    hosted::Hosted,
-    input::Age,
-    live_copy,
-    plan::{self, LastRun, Plan},
-    text::{Printable, SourceLabels},
-};
 
 pub use delivery::rounds::audit::watch::Health as Watched;
 pub use holders::copies::CopyState;
@@ -49,7 +49,7 @@ pub use self::{
     tenants::{TenantProblem, TenantState, Tenants},
     witnessed::Witnessed,
 };
-pub use crate::hosted::TenantDisk;
+pub use common::hosted::TenantDisk;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -165,7 +165,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     };
     for subject in subjects.iter_mut().filter(|one| one.delivers) {
         if let (Ok(Some(hosted)), Some(plan)) = (&hosted, &subject.plan) {
-            subject.last_run = hosted.amend(plan, subject.last_run.take());
+            subject.last_run = subject.last_run.take().map(|run| run.amended(hosted, plan));
             subject.failing_tenants = hosted.failing(plan).count();
         }
     }
@@ -205,7 +205,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     };
     let copy_error = copies.report(&listed, &options.plans, on_event)?;
     let copy_error =
-        copy_error.or_else(|| crate::copy::erasures::first_behind(&home).unwrap_or_else(Some));
+        copy_error.or_else(|| common::copy::erasures::first_behind(&home).unwrap_or_else(Some));
     let held_error = if options.plans.is_empty() {
         held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?)
     } else {

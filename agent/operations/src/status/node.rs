@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use common::{omissions, text::first_few};
 use delivery::{
     DeliveryError, Finding, TenantLog, live_copy,
     rules::{is_loss, loss},
@@ -9,8 +10,6 @@ use delivery::{
 };
 use protocol::manifest::Omission;
 use snapshot::clock::now_ms;
-
-use crate::{omissions, text::first_few};
 
 /// State of a subscription now. Its texts can have control characters.
 #[doc(hidden)]

@@ -1,10 +1,10 @@
 //! Lists damaged snapshots that a holder could repair, and those that the scrubber could not: also old ones and those of others.
 
+use common::{Error, ErrorCode, Session};
 use holders::{copies::Settings, repair::unrepaired};
 use snapshot::{catalog, home::Home};
 
 use super::{Event, OnEvent};
-use crate::{Error, ErrorCode, Session};
 
 /// Reports each damaged snapshot, and returns the error for the first.
 pub(super) fn report(

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use common::{Error, hosted::Hosted, lost_erasures};
 use delivery::{
     periods,
     rounds::{RoundLog, hold::Hold},
@@ -10,7 +11,6 @@ use delivery::{
 use serde::Serialize;
 
 use super::{Event, OnEvent};
-use crate::{Error, hosted::Hosted, lost_erasures};
 
 /// Copy of the state of a server at one holder.
 #[derive(Debug, Default, Serialize)]

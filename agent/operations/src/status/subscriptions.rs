@@ -2,6 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use common::{
+    Error, Session,
+    omissions::{self},
+    text::Printable,
+};
 use delivery::{
     Finding, Fingerprint, Severity, TenantLog,
     periods::{OpenPromise, time},
@@ -12,14 +17,9 @@ use jiff::Timestamp;
 use protocol::manifest::Omission;
 use serde::Serialize;
 use snapshot::{catalog, clock, home::Home};
+use subscriber::subscribed_keys;
 
 use super::{Event, Node, OnEvent, findings::Findings};
-use crate::{
-    Error, Session,
-    omissions::{self},
-    subscribed_keys,
-    text::Printable,
-};
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]

@@ -1,21 +1,18 @@
 //! Reports the states of the hosted tenants, as the roster has them.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
+use common::{
+    Error,
+    hosted::{Hosted, TenantDisk},
+    text::tenants,
+};
 use delivery::{
     periods,
-    roster::{Group, PlanRecord, Severity, State, TenantStatus},
+    roster::{Group, PlanRecord, Severity, State},
 };
 use jiff::Timestamp;
 use serde::Serialize;
-use snapshot::clock;
-
-use crate::{
-    Error,
-    hosted::{Hosted, TenantDisk},
-    plan::LastRun,
-    text::{in_seconds, tenants},
-};
 
 /// States of all tenants of a server.
 #[derive(Debug, Serialize)]
@@ -65,48 +62,6 @@ pub struct TenantProblem<'a> {
     pub tenants: &'a [String],
     pub text: &'a str,
     pub hint: &'a str,
-}
-
-impl Hosted {
-    /// Updates the last full run of a plan with later retries of single tenants: clears a resolved error, and
-    /// advances the time of delivery.
-    pub(crate) fn amend(&self, plan: &str, last_run: Option<LastRun>) -> Option<LastRun> {
-        let mut run = last_run?;
-        if run.is_of_tenants && self.failing(plan).next().is_none() {
-            run.error = None;
-        }
-        let served = self.tenants().filter(|tenant| tenant.is_served());
-        let oldest = served
-            .map(|tenant| tenant.plan(plan)?.delivered_ms)
-            .min()
-            .flatten();
-        // A round that finds no change counts too. The roster judges each tenant that is behind.
-        let current = self
-            .tenants()
-            .filter_map(|tenant| tenant.plan(plan)?.current_ms());
-        let oldest = oldest
-            .max(current.max())
-            .map(periods::time)
-            .filter(|time| !clock::is_ahead(*time, clock::now()));
-        run.delivered = run.delivered.max(oldest.map(in_seconds));
-        Some(run)
-    }
-
-    pub(super) fn failing(&self, plan: &str) -> impl Iterator<Item = &TenantStatus> {
-        self.overview.failing(plan, clock::now_ms())
-    }
-
-    /// Returns the groups of failures that affect any of `plans`, or all groups if `plans` is empty.
-    pub(super) fn groups(&self, plans: &[String]) -> Vec<&Group> {
-        let failing = plans.iter().flat_map(|plan| self.failing(plan));
-        let failing: HashSet<_> = failing.map(|status| &status.tenant.name).collect();
-        let groups = self.overview.groups.iter().filter(|group| {
-            plans.is_empty()
-                || group.plan.as_ref().is_none_or(|plan| plans.contains(plan))
-                || group.tenants.iter().any(|name| failing.contains(name))
-        });
-        groups.collect()
-    }
 }
 
 impl<'a> Tenants<'a> {

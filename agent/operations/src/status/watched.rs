@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use common::{Error, text::Printable};
 use delivery::rounds::audit::watch;
 
 use super::{Event, OnEvent};
-use crate::{Error, text::Printable};
 
 /// Reports each watched log, and returns the first problem.
 pub(super) fn report(home: &Path, on_event: OnEvent<'_>) -> Result<Option<Error>, Error> {

@@ -2,12 +2,12 @@
 
 use std::{fmt, path::Path};
 
+use common::{Error, Session, followed_rounds::fork_problem, text::Printable};
 use delivery::rounds::{Replica, RoundLog, gossip, reading};
 use protocol::log::policy::Policy;
 use serde::Serialize;
 
 use super::{Event, OnEvent};
-use crate::{Error, Session, followed_rounds::fork_problem, text::Printable};
 
 /// State of a log of rounds that has witnesses or a fork, or that the user has chosen to follow.
 #[derive(Clone, Debug, Serialize)]

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use common::{Error, ErrorCode, error::Shortage};
+
 use super::Who;
-use crate::{Error, ErrorCode, error::Shortage};
 
 const PLACEHOLDER: &str = "[person]";
 /// Number of digits below which a value is too common to be replaced: errors have counts and codes.

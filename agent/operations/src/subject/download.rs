@@ -10,6 +10,7 @@ use std::{
 };
 
 use age::{secrecy::ExposeSecret, x25519};
+use common::Error;
 use jiff::tz::TimeZone;
 use persons::{Language, PersonalData, TenantName};
 use serde::{Deserialize, Serialize};
@@ -23,8 +24,6 @@ use system::locks;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 use zip::{CompressionMethod, DateTime, ZipWriter, write::SimpleFileOptions};
-
-use crate::Error;
 
 const DIRECTORY: &str = "subjects/downloads";
 /// Start of each identity of age, which a link leaves out.

@@ -2,6 +2,7 @@
 //!
 //! [`prepare`] searches, and [`Planned::apply`] makes the changes that it found. [`run`] does both, without a question in between.
 
+use common::{Error, ErrorCode, Session, copy, input::KeyOptions, text::Printable};
 pub use persons::{Action, DatabasePlan, FileAction, Step};
 use persons::{CompletedErasure, PlannedErasure};
 use protocol::log::entry;
@@ -12,7 +13,6 @@ use super::{
     forward::{Tenants, count_and_names, name_of},
     log_requests, mirrors, rows, warn_of_all, warn_of_gaps,
 };
-use crate::{Error, ErrorCode, Session, copy, input::KeyOptions, text::Printable};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]

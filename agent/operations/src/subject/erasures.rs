@@ -5,18 +5,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::lost_erasures;
-use persons::ErasureList;
-use protocol::log::entry::Action;
-use serde::Serialize;
-use snapshot::home::Home;
-
-use crate::{
+use common::{
     Error, Session,
     erasures::read_list,
     input::{KeyOptions, SnapshotInput},
     output_file::OutputFile,
 };
+use delivery::lost_erasures;
+use persons::ErasureList;
+use protocol::log::entry::Action;
+use serde::Serialize;
+use snapshot::home::Home;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]

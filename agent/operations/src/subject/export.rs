@@ -5,6 +5,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use common::{
+    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile,
+    plain_files::warn_of_cautions, privacy_files::Xlsx, text::Printable,
+};
 pub use persons::Language;
 use persons::{PersonalData, Register, Scope};
 use protocol::log::entry::Action;
@@ -12,10 +16,6 @@ use serde::Serialize;
 use snapshot::{disk::deletion::refuse_home, keys::RecipientSet};
 
 use super::{PersonOptions, Search, Who, log_requests, warn_of_all, warn_of_gaps};
-use crate::{
-    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile,
-    plain_files::warn_of_cautions, privacy_files::Xlsx, text::Printable,
-};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

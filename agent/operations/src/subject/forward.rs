@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use common::{Error, Session, export::binding, text::Printable};
 use delivery::{
     Account, DeliveryError,
     account::{Binding, Reaches},
@@ -15,8 +16,6 @@ use delivery::{
 use persons::{Addressee, Forwarded, Published, StoredMap, TenantName};
 use snapshot::home::{Home, lacks_recipients};
 use tlog::LogError;
-
-use crate::{Error, Session, export::binding, text::Printable};
 
 /// Maximum number of tenants that the warning about deliveries without notes names.
 const NAMED_TENANTS_MAX: usize = 5;

@@ -1,13 +1,12 @@
 //! Proposes the map of a database's personal data.
 
+use common::{Error, Session, text::Printable};
 use connectors::AllEngines;
 pub use persons::MapUpdate;
 use persons::{Decisions, StoredMap};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{home::Home, location};
-
-use crate::{Error, Session, text::Printable};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]

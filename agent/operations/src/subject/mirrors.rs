@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use holders::copies::{Depth, Settings};
-use snapshot::home::Home;
-
-use super::forward::name_of;
-use crate::{
+use common::{
     Error, Session, Silent,
     copy::mirrors::Mirrors,
     text::Printable,
     workers::{self, Lane, Worker},
 };
+use holders::copies::{Depth, Settings};
+use snapshot::home::Home;
+
+use super::forward::name_of;
 
 /// Updates the mirrors of hosted homes, and warns of each one that lacks the erasure.
 pub(super) fn update(

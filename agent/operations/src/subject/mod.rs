@@ -14,6 +14,7 @@ mod plans;
 pub mod relayed;
 pub mod requests;
 
+use common::{Error, ErrorCode, Session, text::Printable};
 use connectors::AllEngines;
 use owners::Problem;
 pub use owners::subset::Tenant;
@@ -22,7 +23,6 @@ pub use persons::{TenantName, Who};
 use snapshot::{home::Home, location};
 
 use self::discretion::Censor;
-use crate::{Error, ErrorCode, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

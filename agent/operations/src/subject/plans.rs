@@ -1,11 +1,11 @@
 //! Finds the map with which a plan exports tenants from a database.
 
+use common::{Error, Session, export};
 use connectors::database::locate;
+use operator::{plan, plan::Plan};
 use owners::map::Map;
 use persons::TenantName;
 use snapshot::home::Home;
-
-use crate::{Error, Session, export, plan, plan::Plan};
 
 /// Returns the map of a plan for the database at `url`, with the options of that plan. Prefers a plan that has the column of
 /// `tenant`, and then one that delivers.

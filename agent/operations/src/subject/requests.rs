@@ -1,5 +1,8 @@
 //! The register of requests and their due dates.
 
+use common::{
+    Error, Session, erasures::warn_of_lost_erasures, input::KeyOptions, text::in_seconds,
+};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 pub use persons::RequestKind;
 use persons::{ErasureList, Register, Request, TenantName};
@@ -8,7 +11,6 @@ use serde::{Serialize, Serializer};
 use snapshot::{clock, home::Home, keys::Identities};
 
 use super::{TenantOptions, Who, log_requests};
-use crate::{Error, Session, erasures::warn_of_lost_erasures, input::KeyOptions, text::in_seconds};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

@@ -2,10 +2,11 @@
 
 use std::{fs, path::PathBuf, time::Duration};
 
+use common::{Error, Session, text::Printable};
 use snapshot::clock::now_ms;
 use system::{access, notices, users};
 
-use crate::{Error, Session, status, text::Printable};
+use crate::status;
 
 /// Time after which the same notice is shown again.
 const REPEAT: Duration = Duration::from_secs(12 * 3600);

@@ -5,6 +5,10 @@
 
 mod outcome;
 
+use common::{
+    Error, Session, Warning, export::binding, input::KeyOptions, plain_files::warn_of_cautions,
+    privacy_files::Xlsx,
+};
 use delivery::{account::Binding, roster::Roster};
 use persons::{Language, PersonalData, Register, Scope};
 use protocol::log::entry;
@@ -22,10 +26,6 @@ use super::{
     log_requests,
     requests::{self, Change},
     warn_of_all, warn_of_gaps,
-};
-use crate::{
-    Error, Session, Warning, export::binding, input::KeyOptions, plain_files::warn_of_cautions,
-    privacy_files::Xlsx,
 };
 
 const STAYS_OPEN: &str = "request-stays-open";

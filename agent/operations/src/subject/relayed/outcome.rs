@@ -2,14 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use common::{Error, Warning};
 use serde::Serialize;
 use serde_json::json;
 
 use super::{Event, OnEvent, stays_open};
-use crate::{
-    Error, Warning,
-    subject::erase::{Action, DatabasePlan, FileAction},
-};
+use crate::subject::erase::{Action, DatabasePlan, FileAction};
 
 const REMAINS: &str = "the warnings of the job say what remains";
 
