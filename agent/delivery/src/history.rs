@@ -72,7 +72,7 @@ pub(crate) fn scan(
 }
 
 /// Searches the bytes of the entries, so that most are not parsed.
-fn scan_for(
+pub(crate) fn scan_for(
     log: &LogReader,
     range: Range<u64>,
     words: &[memmem::Finder<'_>],

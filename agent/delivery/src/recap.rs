@@ -1,23 +1,16 @@
 //! Reconstructs the state of a tenant from its log and the roster. After a restore, both can be newer than the account file.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-};
+use std::{collections::BTreeSet, path::Path};
 
-use cid::Cid;
 use libp2p_identity::PeerId;
-use protocol::log::{
-    entry::{Action, EntryFields, Outcome, UnverifiedEntry},
-    keys::Validity,
-};
-use store::log::BUNDLE_WIDTH;
-use tlog::LogError;
+use memchr::memmem;
+use protocol::log::entry::{Action, EntryFields, Outcome};
 
 use crate::{
     DeliveryError, Fingerprint, TenantLog,
     account_state::State,
     format::entries::{inline, inlined},
+    history::scan_for,
     homes,
     pause::{Pause, own_log},
     roster::{
@@ -49,8 +42,6 @@ const UNREPEATABLE: [Action; 9] = [
 pub(crate) struct Recap {
     pub(crate) size: u64,
     pub(crate) history: TenantLog,
-    /// Subscriptions without an `unsubscribe` entry, by node.
-    pub(crate) subscriptions: BTreeMap<String, Logged>,
     /// Size of the log according to the roster. `None` unless the home is behind the roster.
     pub(crate) size_in_roster: Option<u64>,
     /// True if the log or the roster says that the tenant has left.
@@ -66,18 +57,9 @@ pub(crate) struct Recap {
     nodes_in_roster: BTreeSet<String>,
 }
 
-/// Log entry that began a subscription.
-#[derive(Debug)]
-pub(crate) struct Logged {
-    pub(crate) digest: Cid,
-    pub(crate) seq: u64,
-    pub(crate) time_ms: u64,
-}
-
 impl Recap {
     pub(crate) fn read(home: &Path, pause: &Pause) -> Result<Self, DeliveryError> {
         let log = own_log(home)?;
-        let keys = tlog::key_history(&log)?;
         let size = log.head().size;
         let mut recap = Self {
             size,
@@ -86,17 +68,11 @@ impl Recap {
             revoked: pause.revoked.clone(),
             ..Self::default()
         };
-        for first in (0..size).step_by(BUNDLE_WIDTH as usize) {
-            let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
-            for (index, bytes) in (first..).zip(entries) {
-                let entry = UnverifiedEntry::parse(&bytes)
-                    .map_err(|reason| LogError::Entry { index, reason })?;
-                let fields = entry.fields_unverified();
-                if fields.outcome == Outcome::Ok && keys.validity(index) == Validity::Valid {
-                    recap.add(fields, pause.from);
-                }
-            }
-        }
+        let words = UNREPEATABLE.map(|action| action.to_string());
+        let words = words.each_ref().map(memmem::Finder::new);
+        scan_for(&log, pause.from..size, &words, |_, fields| {
+            recap.add_returned(fields)
+        })?;
         recap.has_left = recap.history.left.is_some();
         if recap.size_in_roster.is_some()
             && let Some((roster, name)) = roster_of(home)
@@ -124,8 +100,8 @@ impl Recap {
 
     /// Iterates over the node and fingerprint of each subscription that is not revoked.
     pub(crate) fn active(&self) -> impl Iterator<Item = (&String, Fingerprint)> {
-        let all = self.subscriptions.iter();
-        all.map(|(node, one)| (node, Fingerprint::of(&one.digest)))
+        let all = self.history.subscribed();
+        all.map(|one| (&one.node, one.fingerprint))
             .filter(|(_, fingerprint)| !self.revoked.contains(fingerprint))
     }
 
@@ -141,30 +117,16 @@ impl Recap {
         all.filter(|node| node.parse::<PeerId>().is_ok()).collect()
     }
 
-    fn add(&mut self, fields: &EntryFields, returned_from: u64) {
-        if fields.seq >= returned_from && UNREPEATABLE.contains(&fields.action) {
-            if let Some(lost) = lost_row(fields) {
-                self.lost_row.get_or_insert(lost);
-                return;
-            }
-            self.to_repeat.insert(if fields.subject == inline(LEAVING) {
-                LEAVE_COMMAND.to_owned()
-            } else {
-                fields.action.to_string()
-            });
-        }
-        let Some(&digest) = fields.subject.first() else {
+    fn add_returned(&mut self, fields: &EntryFields) {
+        if fields.outcome != Outcome::Ok || !UNREPEATABLE.contains(&fields.action) {
             return;
-        };
-        if fields.action == Action::SUBSCRIBE {
-            let logged = Logged {
-                digest,
-                seq: fields.seq,
-                time_ms: fields.time_ms,
-            };
-            self.subscriptions.insert(fields.actor.clone(), logged);
-        } else if fields.action == Action::UNSUBSCRIBE {
-            self.subscriptions.retain(|_, one| one.digest != digest);
+        }
+        if let Some(lost) = lost_row(fields) {
+            self.lost_row.get_or_insert(lost);
+        } else if fields.subject == inline(LEAVING) {
+            self.to_repeat.insert(LEAVE_COMMAND.to_owned());
+        } else {
+            self.to_repeat.insert(fields.action.to_string());
         }
     }
 }

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use protocol::log::entry::Action;
+use protocol::log::entry::{Action, EntryFields, UnverifiedEntry};
 use snapshot::clock::now_ms;
-use tlog::OwnLog;
+use tlog::{LogError, OwnLog};
 
 use super::{Account, Leaving, Subscriber};
-use crate::{DeliveryError, Fingerprint, Promise, TenantLog, format::fingerprint, recap::Recap};
+use crate::{
+    DeliveryError, Fingerprint, Promise, TenantLog, format::fingerprint, recap::Recap,
+    rules::Subscribed,
+};
 
 /// Retrieval period of a tenant whose statement was lost, in seconds.
 const RETRIEVAL_PERIOD_S: u64 = 30 * 24 * 60 * 60;
@@ -58,12 +61,15 @@ impl Account<'_> {
         let keys = tlog::key_history(&self.log()?)?;
         let digest = fingerprint::digest(keys.origin().as_str(), node, recipients);
         let fingerprint = Fingerprint::of(&digest);
-        let logged = recap.subscriptions.get(node);
-        let Some(logged) =
-            logged.filter(|one| one.digest == digest && recap.is_active(fingerprint))
-        else {
+        let logged = recap.history.subscribed().find(|one| one.node == node);
+        let Some(logged) = logged.filter(|_| recap.is_active(fingerprint)) else {
             return Ok(false);
         };
+        let entry = self.entry_of(logged)?;
+        if entry.subject.first() != Some(&digest) {
+            return Ok(false);
+        }
+
         self.change(|state| {
             if state.subscribers.iter().any(|one| one.node == node) {
                 return Ok(false);
@@ -84,7 +90,7 @@ impl Account<'_> {
                 recipients: recipients.to_vec(),
                 brought,
                 since: if has_known_key { 0 } else { logged.seq },
-                time_ms: logged.time_ms,
+                time_ms: entry.time_ms,
             });
             Ok(true)
         })
@@ -106,9 +112,10 @@ impl Account<'_> {
     pub(crate) fn resume_log(&self, recap: &Recap) -> Result<(), DeliveryError> {
         self.change(|state| {
             let mut events = vec![self.event(Action::DELIVER_RESUME, Vec::new())];
-            for (node, logged) in &recap.subscriptions {
-                if state.subscribers.iter().all(|one| one.node != *node) {
-                    events.push(self.event(Action::UNSUBSCRIBE, vec![logged.digest]));
+            for logged in recap.history.subscribed() {
+                if state.subscribers.iter().all(|one| one.node != logged.node) {
+                    let digest = self.entry_of(logged)?.subject[0];
+                    events.push(self.event(Action::UNSUBSCRIBE, vec![digest]));
                 }
             }
             if recap.has_left {
@@ -118,6 +125,13 @@ impl Account<'_> {
             }
             Ok(OwnLog::new(self.home, self.session).resume(now_ms(), &events)?)
         })
+    }
+
+    fn entry_of(&self, subscribed: &Subscribed) -> Result<EntryFields, DeliveryError> {
+        let index = subscribed.seq;
+        let entry = UnverifiedEntry::parse(&self.log()?.entry(index)?);
+        let entry = entry.map_err(|reason| LogError::Entry { index, reason })?;
+        Ok(entry.fields_unverified().clone())
     }
 }
 

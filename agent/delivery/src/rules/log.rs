@@ -226,6 +226,11 @@ impl TenantLog {
         self.deliveries.iter().any(|one| one.is_frequent)
     }
 
+    /// Iterates over the subscriptions that have not ended.
+    pub fn subscribed(&self) -> impl Iterator<Item = &Subscribed> {
+        self.subscribers.iter().filter(|one| one.ended.is_none())
+    }
+
     /// Returns the fingerprint with which a node is subscribed now.
     #[must_use]
     pub fn fingerprint_of(&self, node: &str) -> Option<Fingerprint> {
