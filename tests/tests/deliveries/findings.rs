@@ -90,6 +90,18 @@ fn update_is_no_finding_while_its_process_lives() {
 }
 
 #[test]
+fn audit_of_a_node_has_the_findings_of_its_status() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    sync(&acme);
+    let audit = |offset| acme.run_at(offset, &["audit", "--json"]).stdout;
+    assert!(!audit("+1h").contains("was due at"));
+    acme.run_at("+3d", &["status"]).exited(1, "was due at");
+    assert!(audit("+3d").contains("was due at"));
+}
+
+#[test]
 fn consent_also_frees_the_rules_of_forget_and_a_repair_needs_none() {
     let service = Service::start();
     let acme = service.acme();

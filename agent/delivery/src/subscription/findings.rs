@@ -117,7 +117,7 @@ impl View<'_> {
             let hint = format!(
                 "`souverain log fork` prints the proof; deliveries need a new log, and a ticket for it; then `souverain subscribe --cancel --name {fingerprint}` ends this alarm"
             );
-            return Some(Finding::new(Trouble::Forked, text, hint));
+            return Some(Finding::new(Trouble::Forked, text, hint).with_command(&["log", "fork"]));
         }
         if self.subscription.is_pending {
             let text = format!("the subscription to {tenant} is not confirmed yet");

@@ -193,11 +193,19 @@ fn inputs<'a>(
         KEY_DIRECTORIES.map(|name| user.join(name).components().collect::<PathBuf>())
     });
     let hosted = Hosted::find(home.path())?;
+    let mut tenants = hosted.as_ref().map(tenants).unwrap_or_default();
+    for subscription in delivery::subscription::list(home.path())? {
+        let found = crate::status::Node::read(home.path(), &subscription)?.findings;
+        tenants
+            .problems
+            .extend(found.into_iter().map(|one| one.text));
+    }
+
     Ok(Inputs {
         home,
         now: clock::now(),
         plans: read_plans(home.path(), hosted.as_ref())?,
-        tenants: hosted.as_ref().map(tenants).unwrap_or_default(),
+        tenants,
         is_hosted: delivery::account::State::read(home.path())
             .is_ok_and(|state| state.id.is_some()),
         key_directories: directories
