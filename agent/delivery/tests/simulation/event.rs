@@ -42,6 +42,9 @@ pub(crate) enum AtNode {
     Backup,
     OlderDisk,
     ReplacedHome,
+    /// The node subscribes with new keys, also after a revocation.
+    KeyChange,
+    Revocation,
 }
 
 impl Event {
@@ -62,7 +65,9 @@ impl Event {
             55..58 => Self::MirrorOutage,
             58..63 => Self::GapAtMirror(nth),
             63..65 => Self::Audit,
-            65..87 => Self::Node(node, AtNode::Sync),
+            65..84 => Self::Node(node, AtNode::Sync),
+            84..86 => Self::Node(node, AtNode::KeyChange),
+            86..87 => Self::Node(node, AtNode::Revocation),
             87..91 => Self::Node(node, AtNode::BrokenSync(nth)),
             91..94 => Self::Node(node, AtNode::SyncAndAccept),
             94..95 => Self::Node(node, AtNode::Forget(nth)),

@@ -53,6 +53,10 @@ impl Log {
         self.entries.len() as u64
     }
 
+    pub(crate) fn has(&self, id: &Cid) -> bool {
+        self.entries.iter().any(|entry| entry.0 == *id)
+    }
+
     /// Appends an entry. `id` stands for its hash, and differs in each history.
     pub(crate) fn sign(
         &mut self,

@@ -76,16 +76,18 @@ impl Node {
         self.subscription.arrivals.reopen();
     }
 
-    /// Asks the server or, if that fails, the mirror. Stops after `budget` deliveries.
+    /// Asks the server, if it admits the node, and after a failure the mirror. Stops after `budget` deliveries.
     pub(crate) fn sync(
         &mut self,
-        server: &Place,
+        server: Option<&Place>,
         mirror: &Place,
         mut budget: usize,
         now_ms: u64,
     ) -> Checked {
         let mirror = self.has_mirror.then_some(mirror);
-        if !server.is_down && self.ask(server, mirror, true, &mut budget, now_ms)? {
+        if let Some(server) = server.filter(|server| !server.is_down)
+            && self.ask(server, mirror, true, &mut budget, now_ms)?
+        {
             return Ok(());
         }
         if let Some(mirror) = mirror.filter(|mirror| !mirror.is_down) {

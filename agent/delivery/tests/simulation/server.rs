@@ -13,7 +13,10 @@ use protocol::{
         guard::{Consent, Evidence, Signing, guard},
     },
 };
-use souverain_delivery::rules::{Delivery, Offer, Policy, Source};
+use souverain_delivery::{
+    Fingerprint,
+    rules::{Delivery, Offer, Policy, Source},
+};
 
 use crate::{
     Checked,
@@ -38,6 +41,8 @@ pub(crate) struct Server {
     pub(crate) policy: Policy,
     /// Number of signatures in all histories.
     signatures: u64,
+    /// Subscriptions and revocations in all histories: the id of the entry, the node, and the digest of its keys from then on.
+    decisions: Vec<(Cid, usize, Option<Cid>)>,
 }
 
 #[derive(Default)]
@@ -82,13 +87,52 @@ impl Server {
             pause: None,
             policy,
             signatures: 0,
+            decisions: Vec::new(),
         }
     }
 
-    pub(crate) fn sign(&mut self, time_ms: u64, actor: &str, action: Action, subject: Vec<Cid>) {
+    pub(crate) fn sign(
+        &mut self,
+        time_ms: u64,
+        actor: &str,
+        action: Action,
+        subject: Vec<Cid>,
+    ) -> Cid {
         self.signatures += 1;
         let id = inline(&self.signatures.to_string());
         self.home.log.sign(id, time_ms, actor, action, subject);
+        id
+    }
+
+    pub(crate) fn subscribe(&mut self, node: usize, now_ms: u64) {
+        if self.pause.is_none() {
+            let keys = raw_cid(&sha256(&self.signatures.to_be_bytes()));
+            let id = self.sign(now_ms, &node.to_string(), Action::SUBSCRIBE, vec![keys]);
+            self.decisions.push((id, node, Some(keys)));
+        }
+    }
+
+    pub(crate) fn revoke(&mut self, node: usize, now_ms: u64) {
+        if let Some(keys) = self.keys_of(node).filter(|_| self.pause.is_none()) {
+            let id = self.sign(now_ms, "server", Action::UNSUBSCRIBE, vec![keys]);
+            self.decisions.push((id, node, None));
+        }
+    }
+
+    /// Returns true if the log gives a node any keys, which must be those of the last decision that has survived.
+    pub(crate) fn admits(&self, node: usize) -> Result<bool, String> {
+        let logged = self.home.log.facts.fingerprint_of(&node.to_string());
+        require(
+            logged == self.keys_of(node).as_ref().map(Fingerprint::of),
+            || format!("only its own: the node {node} has the keys {logged:?}"),
+        )?;
+        Ok(logged.is_some())
+    }
+
+    fn keys_of(&self, node: usize) -> Option<Cid> {
+        let mut all = self.decisions.iter();
+        all.rfind(|(id, other, _)| *other == node && self.home.log.has(id))?
+            .2
     }
 
     /// Delivers and applies the rules. Returns the indexes of the deliveries that it has forgotten.
@@ -143,7 +187,7 @@ impl Server {
         } else {
             self.home.log.take(&mirror.log)?;
         }
-        for subscriber in &self.home.log.facts.subscribers {
+        for subscriber in self.home.log.facts.subscribed() {
             let heard = pause.heard.get(&subscriber.node);
             seen.push(heard.map_or(Evidence::Open(()), |size| Evidence::Size(*size, ())));
         }

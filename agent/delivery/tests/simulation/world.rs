@@ -1,7 +1,7 @@
 //! All parties of a life, and what each event does to them.
 
 use fastrand::Rng;
-use protocol::{block::raw_cid, log::entry::Action};
+use protocol::log::entry::Action;
 use snapshot::retention::Period;
 use souverain_delivery::{
     periods::{self, Horizon, State},
@@ -66,13 +66,7 @@ impl World {
         server.sign(START_MS, "server", Action::PROMISE, vec![promise]);
         let mut nodes = Vec::new();
         for number in 0..NODES {
-            let digest = raw_cid(&[0; 32]);
-            server.sign(
-                START_MS,
-                &number.to_string(),
-                Action::SUBSCRIBE,
-                vec![digest],
-            );
+            server.subscribe(number, START_MS);
             let node = Node::new(policy(Role::Subscriber), number == 0, START_MS);
             nodes.push([node.clone(), node]);
         }
@@ -174,6 +168,8 @@ impl World {
                 *node = node.replaced(self.now_ms);
                 *backup = node.clone();
             }
+            AtNode::KeyChange => self.server.subscribe(number, self.now_ms),
+            AtNode::Revocation => self.server.revoke(number, self.now_ms),
         }
 
         let seen = node.series();
@@ -181,7 +177,13 @@ impl World {
             self.server.hear(&number.to_string(), &node.log)?;
         }
         let server = &self.server.home;
-        node.sync(server, &self.mirror, budget, self.now_ms)?;
+        let is_admitted = self.server.admits(number)?;
+        node.sync(
+            is_admitted.then_some(server),
+            &self.mirror,
+            budget,
+            self.now_ms,
+        )?;
         if matches!(event, AtNode::SyncAndAccept) {
             node.accept(&seen)?;
         }
