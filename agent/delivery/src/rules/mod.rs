@@ -7,8 +7,8 @@ mod retain;
 
 pub use self::{
     arrivals::{
-        Action, Arrival, Arrivals, Gap, Inspector, Lack, Offer, Part, Question, Series, Shortfall,
-        Sizes, Source, Spared, Verdict, next,
+        Action, Arrival, Arrivals, Gap, Inspector, Lack, NEAR_GAP_MAX, Offer, Part, Question,
+        Series, Shortfall, Sizes, Source, Spared, Verdict, next,
     },
     log::{Delivery, Promised, Subscribed, TenantLog},
     loss::{Explanation, Loss, Shrinkage, Summary, is_gap, is_loss, loss},

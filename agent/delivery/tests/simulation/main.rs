@@ -51,6 +51,29 @@ fn invariants_hold_after_each_event() {
 }
 
 #[test]
+fn late_delivery_is_judged_with_all_since_the_last_good_one() {
+    use application::Change::{Cleanup, Growth, LostOrders, LostUploads};
+    use event::{
+        AtNode::Sync,
+        Event::{GapAtMirror, Node, Round, ServerOutage},
+    };
+
+    let losses = [
+        LostUploads(4),
+        Growth(79),
+        Growth(38),
+        LostOrders(1),
+        LostUploads(3),
+    ];
+    let mut events = Vec::from(losses.map(Round));
+    events.push(GapAtMirror(0));
+    events.extend([Growth(43), Growth(67), Cleanup, Growth(11)].map(Round));
+    events.extend([GapAtMirror(3), Round(Cleanup), ServerOutage, GapAtMirror(3)]);
+    events.extend([Node(0, Sync), GapAtMirror(0), Node(0, Sync)]);
+    assert_eq!(live(68044, &events), Ok(()));
+}
+
+#[test]
 fn shrinking_leaves_only_the_events_that_a_failure_needs() {
     let fails = |events: &[u32]| events.contains(&3) && events.contains(&40);
     assert_eq!(shrink((0..100).collect(), fails), [3, 40]);

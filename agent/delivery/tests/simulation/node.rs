@@ -10,7 +10,8 @@ use serde_json::json;
 use souverain_delivery::{
     Contents,
     rules::{
-        Action, Arrival, Delivery, Gap, Inspector, Part, Policy, Question, Series, Spared, next,
+        Action, Arrival, Delivery, Gap, Inspector, NEAR_GAP_MAX, Part, Policy, Question, Series,
+        Spared, next,
     },
     subscription::{Subscription, Trouble, View, findings},
 };
@@ -40,6 +41,8 @@ pub(crate) struct Node {
     accepted: BTreeMap<u64, u64>,
     /// Deliveries and parts of which the node has seen the repair.
     repaired: Vec<(u64, Part)>,
+    /// True once a delivery has come after more later ones than a series remembers.
+    has_very_late: bool,
 }
 
 struct Reader<'a> {
@@ -64,6 +67,7 @@ impl Node {
             arrived: Disk::new(),
             accepted: BTreeMap::new(),
             repaired: Vec::new(),
+            has_very_late: false,
         }
     }
 
@@ -134,6 +138,7 @@ impl Node {
 
             if let Some(snapshot) = sent {
                 *budget -= 1;
+                self.has_very_late |= self.arrived.range(seq + 1..).count() > NEAR_GAP_MAX;
                 self.disk.insert(seq, snapshot.clone());
                 self.arrived.insert(seq, snapshot.clone());
                 let arrival = self.arrival(seq, now_ms);
@@ -225,7 +230,7 @@ impl Node {
                 Some(later) => {
                     let data = &self.arrived[&seq].data;
                     let is_lost = |part: &&str| {
-                        data.loses(&later.data, part) && !self.has_elsewhere(seq, part)
+                        data.loses(&later.data, part) && !self.has_elsewhere(seq, next.seq, part)
                     };
                     let lost = PARTS.into_iter().find(is_lost);
                     require(lost.is_none(), || {
@@ -246,7 +251,7 @@ impl Node {
     }
 
     /// Returns true if a delivery with all of a part is still here, was repaired, or was given up by the tenant.
-    fn has_elsewhere(&self, seq: u64, part: &str) -> bool {
+    fn has_elsewhere(&self, seq: u64, next: u64, part: &str) -> bool {
         let own = &self.arrived[&seq].data;
         let mut fuller = self
             .arrived
@@ -256,7 +261,7 @@ impl Node {
             let mut later = self.arrived.range(seq + 1..);
             let changed_max = len(one.data.part(part)) / 10;
             self.disk.contains_key(other)
-                || self.accepted.get(other) == Some(&u64::MAX)
+                || self.accepted.get(other) >= Some(&next)
                 || later.any(|(_, later)| one.data.missing_in(&later.data, part) <= changed_max)
         })
     }
@@ -332,7 +337,7 @@ impl Node {
     /// Compares the verdict with that of a node which has got the same deliveries in their order, and remembers them all.
     pub(crate) fn check_order_of_arrival(&self) -> Checked {
         let own = self.series();
-        if !own.accepted.is_empty() {
+        if !own.accepted.is_empty() || self.has_very_late {
             return Ok(());
         }
         let mut in_order = Series::default();
@@ -352,7 +357,10 @@ impl Node {
             .verdict
             .spared
             .retain(|one| !self.has_seen_repair(one));
-        let has_all = self.disk.len() == self.arrived.len();
+        // A repair stays one, even if a late delivery shows that the repaired one was not good.
+        let lacking = &in_order.verdict.lacking;
+        let has_all = self.disk.len() == self.arrived.len()
+            && !self.repaired.iter().any(|(seq, _)| lacking.contains(seq));
         let is_same = in_order.verdict.good == own.verdict.good
             && (!has_all || in_order.verdict.spared == own.verdict.spared);
         require(is_same, || {

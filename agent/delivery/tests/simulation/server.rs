@@ -192,6 +192,17 @@ impl Server {
             seen.push(heard.map_or(Evidence::Open(()), |size| Evidence::Size(*size, ())));
         }
 
+        // As `confirm-restore` says, the operator lets the nodes sync that have subscribed after the backup.
+        let is_unheard = |(id, node, keys): &(Cid, usize, Option<Cid>)| {
+            keys.is_some() && !self.home.log.has(id) && !pause.heard.contains_key(&node.to_string())
+        };
+        seen.extend(
+            self.decisions
+                .iter()
+                .any(is_unheard)
+                .then_some(Evidence::Open(())),
+        );
+
         let consent = Consent::given_if(pause.is_confirmed);
         let has_all = seen.iter().all(|one| !matches!(one, Evidence::Open(_)))
             && witnessed <= self.home.log.size();
@@ -204,6 +215,7 @@ impl Server {
             "only its own: an old account is served without a review".to_owned()
         })?;
         self.pause = None;
+        self.decisions.retain(|(id, ..)| self.home.log.has(id));
         self.sign(now_ms, "server", Action::DELIVER_RESUME, Vec::new());
         Ok(())
     }

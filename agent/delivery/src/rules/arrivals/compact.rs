@@ -2,11 +2,11 @@
 
 use std::{mem, ops::Range, rc::Rc};
 
-use super::{Arrivals, Inspector, Question, Series};
+use super::{Arrival, Arrivals, Inspector, Question, Series};
 use crate::{Contents, TenantLog};
 
-/// Number of deliveries after a gap that stay. The missing one can come at any time, and show that they lack data.
-const AFTER_GAP_MAX: usize = 30;
+/// Number of deliveries on each side of a gap that can stay. The missing one can come at any time, and change what they show.
+pub const NEAR_GAP_MAX: usize = 30;
 
 /// Inspector that reads no rows or files, because a trial is not worth that.
 struct Cursory<'a, I> {
@@ -41,8 +41,11 @@ impl Series {
         let mut is_needed = vec![false; self.arrivals.len()];
         for &seq in outstanding {
             let (Ok(next) | Err(next)) = self.place(seq);
-            let end = is_needed.len().min(next + AFTER_GAP_MAX);
-            is_needed[next.saturating_sub(1)..end].fill(true);
+            let is_good = |one: &Arrival| !self.verdict.lacking.contains(&one.seq);
+            let good = self.arrivals[..next].iter().rposition(is_good).unwrap_or(0);
+            let start = good.max(next.saturating_sub(NEAR_GAP_MAX));
+            let end = is_needed.len().min(next + NEAR_GAP_MAX);
+            is_needed[start..end].fill(true);
         }
 
         let mut cursory = Cursory {

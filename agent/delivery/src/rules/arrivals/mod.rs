@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
+    compact::NEAR_GAP_MAX,
     judge::{Inspector, Lack, Part, Question, Shortfall, Spared, Verdict},
     next::{Action, Offer, Source, next},
 };
