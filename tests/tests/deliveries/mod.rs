@@ -16,6 +16,7 @@ mod lost_erasures;
 mod lost_home;
 mod lost_rounds;
 mod lost_server;
+mod lost_store;
 mod mirrors;
 mod omissions;
 mod other_systems;

@@ -138,13 +138,16 @@ impl Receiver<'_, '_> {
 
         // For the newest delivery, the mirrors take the place of the server.
         let subscription = &*self.subscription;
+        let is_gone = matches!(cause, DeliveryError::Refused(Refusal::Gone));
+        // The operator can repair a delivery that the server still has.
+        let mut gap = if is_gone { Gap::Closed } else { Gap::Open };
         if !asks_all
             || history.is_newest(delivery)
             || subscription.mirrors.places.is_empty()
             || delivery.is_thinned
             || !matches!(cause, DeliveryError::Refused(_) | DeliveryError::Invalid(_))
         {
-            return Ok(Outcome::Missed(cause, Gap::Closed));
+            return Ok(Outcome::Missed(cause, gap));
         }
         let arrivals = &subscription.arrivals;
         let is_retry = arrivals.gap(delivery) == Some(Gap::Open);
@@ -152,7 +155,6 @@ impl Receiver<'_, '_> {
             return Ok(Outcome::Missed(cause, Gap::Open));
         }
         // Once a loss is certain, no warning can be a false alarm.
-        let is_gone = matches!(cause, DeliveryError::Refused(Refusal::Gone));
         let is_first = sources.opened.is_none() && !is_retry;
         if is_gone && is_first && self.is_thinned_by_now(delivery)? {
             return Ok(Outcome::Missed(cause, Gap::Closed));
@@ -160,7 +162,6 @@ impl Receiver<'_, '_> {
 
         // An agent does not repeat itself.
         let is_quiet = is_retry && (!self.turn.may_ask || arrivals.has_accepted(delivery));
-        let mut gap = Gap::Closed;
         let mut lacks_list = false;
         for one in sources.opened.get_or_insert_with(|| self.open_mirrors()) {
             match self.ask_stand_in(one, store, delivery, is_quiet)? {

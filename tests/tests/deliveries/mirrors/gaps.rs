@@ -121,33 +121,6 @@ fn server_that_returns_fills_the_gap_of_a_mirror() {
 }
 
 #[test]
-fn delivery_that_the_server_has_again_fills_its_gap() {
-    let service = Service::start();
-    let acme = service.acme();
-    let operator = &service.operator;
-    let move_store = |from: &str, to: &str| {
-        fs::create_dir_all(operator.path(to)).expect("creates");
-        for name in ["packs", "index", "head"] {
-            fs::rename(operator.path(from).join(name), operator.path(to).join(name))
-                .expect("moves");
-        }
-    };
-    service.deliver();
-    move_store("tenants/acme", "lost");
-    service.add_note("awl");
-    service.deliver();
-    run(&acme, "sync").exited(0, "no longer has: 1");
-
-    move_store("tenants/acme", "later");
-    move_store("lost", "tenants/acme");
-    service.add_note("adze");
-    service.deliver();
-    assert_eq!(sync(&acme).len(), 2);
-    assert_eq!(acme.snapshot_cids().len(), 3);
-    run(&acme, "status").succeeded();
-}
-
-#[test]
 fn rules_spare_the_delivery_before_a_loss_of_files_that_new_ones_hide() {
     let service = Service::start();
     let new = Sandbox::empty();

@@ -30,7 +30,7 @@ pub enum Offer {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Action<'a> {
-    /// Try the newest frequent delivery before those that wait. After a failure, it still has its turn.
+    /// Try a delivery out of its turn, such as the newest frequent one. A failure leaves no gap.
     Hurry(&'a Delivery),
     Fetch(&'a Delivery),
     /// Stop asking for a delivery that the server has thinned.

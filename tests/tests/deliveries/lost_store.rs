@@ -1,0 +1,76 @@
+//! The server cannot send an older delivery, and later can again. The node has no mirror.
+
+use std::fs;
+
+use souverain_tests::{packs, program::Sandbox};
+
+use super::service::{Service, run, sync};
+
+const STORE: [&str; 3] = ["packs", "index", "head"];
+
+/// Returns a node that has the first of three deliveries. The second has no notes, and the third is not made yet.
+fn before_a_hidden_loss(service: &Service) -> (Sandbox, String) {
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    night(service, "awl", 60);
+    sync(&acme);
+    let first = acme.snapshot_cids().remove(0);
+    night(service, "none", 0);
+    (acme, first)
+}
+
+fn night(service: &Service, text: &str, rows: u32) {
+    let sql = format!(
+        "DELETE FROM notes; INSERT INTO notes SELECT value, 1, '{text}' FROM generate_series(1, {rows})"
+    );
+    service.operator.sqlite("app.db", &sql);
+    service.deliver();
+}
+
+fn move_store(operator: &Sandbox, from: &str, to: &str) {
+    fs::create_dir_all(operator.path(to)).expect("creates");
+    for name in STORE {
+        fs::rename(operator.path(from).join(name), operator.path(to).join(name)).expect("moves");
+    }
+}
+
+#[test]
+fn node_fetches_a_returned_delivery_and_the_forgotten_one_before_its_loss() {
+    let service = Service::start();
+    let (acme, first) = before_a_hidden_loss(&service);
+    move_store(&service.operator, "tenants/acme", "lost");
+    night(&service, "bit", 60);
+    run(&acme, "sync").exited(0, "no longer has: 1");
+    assert!(!acme.snapshot_cids().contains(&first));
+
+    move_store(&service.operator, "tenants/acme", "later");
+    move_store(&service.operator, "lost", "tenants/acme");
+    night(&service, "bit", 61);
+    let synced = run(&acme, "sync").exited(4, "the table notes has shrunk");
+    assert!(
+        !synced.stderr.contains("a copy of this home"),
+        "{synced:#?}"
+    );
+    assert!(acme.snapshot_cids().contains(&first));
+}
+
+#[test]
+fn delivery_before_a_damaged_one_stays_for_its_repair() {
+    let service = Service::start();
+    let (acme, first) = before_a_hidden_loss(&service);
+    let listed = run(&service.operator, "--home tenants/acme list").stdout;
+    let second = listed
+        .lines()
+        .filter_map(|line| line.split(' ').next())
+        .nth(1);
+    night(&service, "bit", 60);
+    let blocks = packs::blocks(&service.operator.path("tenants/acme"));
+    let root = blocks
+        .iter()
+        .find(|block| Some(&*block.cid.to_string()) == second);
+    root.expect("a block").flip_bit();
+
+    run(&acme, "sync").exited(4, "is skipped");
+    assert!(acme.snapshot_cids().contains(&first));
+    run(&acme, "sync").succeeded();
+}
