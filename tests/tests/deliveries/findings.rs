@@ -90,6 +90,17 @@ fn update_is_no_finding_while_its_process_lives() {
 }
 
 #[test]
+fn plan_that_has_not_run_is_one_finding() {
+    let service = Service::start();
+    let _acme = service.acme();
+    service.deliver();
+    let status = service.operator.run_at("+3d", &["status", "--json"]);
+    let found = of_type(&status.objects(), "finding");
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert_eq!(found[0]["cause"], "overdue");
+}
+
+#[test]
 fn audit_of_a_node_has_the_findings_of_its_status() {
     let service = Service::start();
     let acme = service.acme();

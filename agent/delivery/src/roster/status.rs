@@ -156,6 +156,7 @@ impl Tenant {
             },
             (Some(failure), _) if failure.cause == Cause::Unowned => TenantStatus {
                 cause: Some(Cause::Unowned),
+                since_ms: None,
                 ..self.judge_arrival(plan)
             },
             (Some(failure), _)

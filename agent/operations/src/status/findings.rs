@@ -23,6 +23,17 @@ impl Findings {
         self.all.push(finding);
     }
 
+    /// Adds the problem of a plan, or of a source without one. `can_run` says that a good run ends it.
+    pub(super) fn add_plan(&mut self, plan: Option<&str>, can_run: bool, error: Error) {
+        let mut finding = Finding::new("plan", error.to_string(), error.hint().unwrap_or_default());
+        finding.plan = plan.map(str::to_owned);
+        if let Some(plan) = plan.filter(|_| can_run) {
+            finding = finding.with_command(&["run", plan]);
+        }
+        self.all.push(finding);
+        self.error.get_or_insert(error);
+    }
+
     /// Adds the problem of a part that has an error of its own, with its exit code.
     pub(super) fn add_error(&mut self, cause: &'static str, error: Option<Error>) {
         if let Some(error) = error {

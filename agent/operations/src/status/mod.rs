@@ -237,7 +237,15 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
                 failing.len() - 1,
                 held_error.is_some(),
             );
-            found.add_error("plan", Some(error));
+            let has_overdue = overdue
+                .iter()
+                .any(|group| group.cause == Cause::Overdue && group.plan == subject.plan);
+            if matches!(problem, Problem::TooOld) && has_overdue {
+                found.error.get_or_insert(error);
+            } else {
+                let can_run = matches!(problem, Problem::RunFailed(_) | Problem::TooOld);
+                found.add_plan(subject.plan.as_deref(), can_run, error);
+            }
         }
     }
     for group in overdue {

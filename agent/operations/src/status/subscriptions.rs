@@ -11,7 +11,7 @@ use delivery::{
     Finding, Fingerprint, Severity, TenantLog,
     periods::{OpenPromise, time},
     rules::Series,
-    subscription::{self, ShortPromise, Subscription},
+    subscription::{self, ShortPromise, Subscription, Trouble},
 };
 use jiff::Timestamp;
 use protocol::manifest::Omission;
@@ -172,6 +172,15 @@ pub(super) fn report(
         }
         if node.log.left.is_none() && !subscription.keys.are_wrong() {
             subscribed_keys::warn(session, home, &subscription)?;
+        }
+        // The line of the subscription has the first, and each live copy its own.
+        for further in node
+            .findings
+            .iter()
+            .skip(1)
+            .filter(|one| one.cause != Trouble::LiveCopy)
+        {
+            session.note(Printable(&format!("{}; {}", further.text, further.hint)));
         }
         for finding in node.findings {
             let cause = finding.cause.name();
