@@ -37,7 +37,7 @@ use crate::{
     homes, lost_erasures,
     news::{self, Watch},
     node::start_node,
-    rollback::{ask_once, subscribers::Sender},
+    rollback::{ask_once, awaits_review, subscribers::Sender},
     roster::{self, Roster},
     rounds::{
         Prover, RoundLog,
@@ -435,6 +435,11 @@ impl Server {
             store = open_store(home)?;
             catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
         }
+        // The backup can have subscribers that were revoked since.
+        if awaits_review(home)? {
+            return Err(Refusal::Failed.into());
+        }
+
         let (mut blocks, mut size) = (Vec::new(), 0);
         for cid in cids.iter().take(BLOCKS_MAX) {
             let block = match store.get_checked(cid, |size| vec![0; size]) {

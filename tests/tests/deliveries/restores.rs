@@ -163,6 +163,47 @@ fn nodes_return_the_entries_with_their_revocations_and_subscriptions() {
 }
 
 #[test]
+fn restored_server_sends_no_delivery_until_the_confirmation() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    let (stolen, revoked) = service.further_node();
+    service.deliver();
+    service.back_up(&[&acme, &stolen]);
+    service.operator.ok(&["tenant", "revoke", "acme", &revoked]);
+
+    service.go_back(&ALL);
+    service.restart_for(&[&acme, &stolen]);
+    for node in [&stolen, &acme] {
+        run(node, "sync").failed(1, "try again later");
+        assert!(node.snapshot_cids().is_empty());
+    }
+    service
+        .confirm(&format!("--revoke {revoked} --yes"))
+        .succeeded();
+    assert_eq!(sync(&acme).len(), 1);
+    run(&stolen, "sync").failed(1, "does not know");
+}
+
+#[test]
+fn dry_run_names_a_mirror_that_cannot_be_read() {
+    let mut service = Service::with_vault();
+    service.go_back(&ALL);
+    let [vault, away] = ["vault", "away"].map(|name| service.operator.path(name));
+    let waits = || {
+        service
+            .confirm("--dry-run")
+            .succeeded()
+            .stdout
+            .contains("the mirror at vault")
+    };
+    fs::rename(&vault, &away).expect("moves");
+    assert!(waits());
+    fs::rename(&away, &vault).expect("moves");
+    assert!(!waits());
+    service.confirm("--yes").succeeded();
+}
+
+#[test]
 fn roster_takes_no_later_subscriber_for_revoked_because_the_backup_lacks_it() {
     let mut service = Service::without_files();
     let acme = service.acme();

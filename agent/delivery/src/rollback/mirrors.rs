@@ -1,9 +1,13 @@
 //! Takes back the entries that the mirrors of a restored home show to their readers.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::Mutex,
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -54,16 +58,15 @@ struct Place {
     is_awaited: bool,
     /// True for a directory that has the folder of the server. A missing folder of the tenant then means that it has no mirror.
     is_mounted: bool,
+    is_read: AtomicBool,
 }
 
 /// Asks all mirrors of a home. The log of rounds takes its entries at once.
 pub(super) fn ask(home: &Path) -> Answers {
     let mut answers = Answers::default();
     for place in places(home) {
-        match longer_copy(home, &place.settings) {
+        match place.ask(home) {
             Ok(copy) => answers.longer.extend(copy),
-            Err(DeliveryError::Copy(CopyError::Storage(StorageError::Unmounted(_))))
-                if place.is_mounted => {}
             Err(error) => {
                 let holder = place.settings.name.to_string();
                 tracing::info!(%error, holder, "cannot read a mirror");
@@ -75,22 +78,50 @@ pub(super) fn ask(home: &Path) -> Answers {
     answers
 }
 
-/// Like [`ask`], for many homes and in any order. Ignores the mirrors that fail.
-pub(super) fn each_longer_copy(
-    homes: &[&Path],
+/// Like [`ask`], for many homes and in any order. Returns the [unread](Answers::unread) holders of each.
+pub(super) fn each_longer_copy<'a>(
+    homes: &[&'a Path],
     take: impl Fn(&Path, Excerpt) -> Result<(), DeliveryError> + Sync,
-) {
-    let holders: Vec<_> = homes
-        .iter()
-        .flat_map(|&home| {
-            places(home)
-                .into_iter()
-                .map(move |one| (home, one.settings))
-        })
-        .collect();
-    poll(&holders, |home, holder| {
-        longer_copy(home, holder)?.map_or(Ok(()), |copy| take(home, copy))
+) -> BTreeMap<&'a Path, BTreeSet<String>> {
+    let mut all = Vec::new();
+    for &home in homes {
+        all.extend(places(home).into_iter().map(|place| (home, place)));
+    }
+    poll(&all, |home, place| {
+        let copy = place.ask(home)?;
+        place.is_read.store(true, Ordering::Relaxed);
+        copy.map_or(Ok(()), |copy| take(home, copy))
     });
+
+    let mut unread = BTreeMap::from_iter(homes.iter().map(|&home| (home, BTreeSet::new())));
+    for (home, place) in all {
+        if place.is_awaited && !place.is_read.into_inner() {
+            unread
+                .entry(home)
+                .or_default()
+                .insert(place.settings.name.to_string());
+        }
+    }
+    unread
+}
+
+impl Place {
+    fn ask(&self, home: &Path) -> Result<Option<Excerpt>, DeliveryError> {
+        match longer_copy(home, &self.settings) {
+            Err(DeliveryError::Copy(CopyError::Storage(StorageError::Unmounted(_))))
+                if self.is_mounted =>
+            {
+                Ok(None)
+            }
+            answer => answer,
+        }
+    }
+}
+
+impl Borrow<Settings> for Place {
+    fn borrow(&self) -> &Settings {
+        &self.settings
+    }
 }
 
 fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, DeliveryError> {
@@ -146,6 +177,7 @@ fn places(home: &Path) -> Vec<Place> {
             places.push(Place {
                 is_awaited: same.is_some() || planned.contains(&settings.name),
                 is_mounted,
+                is_read: AtomicBool::default(),
                 settings,
             });
         }
@@ -153,6 +185,7 @@ fn places(home: &Path) -> Vec<Place> {
     places.extend(own.into_iter().map(|settings| Place {
         is_awaited: !settings.directory(home).join(SHARED_MARK).exists(),
         is_mounted: false,
+        is_read: AtomicBool::default(),
         settings,
     }));
     places

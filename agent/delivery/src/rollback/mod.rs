@@ -28,6 +28,7 @@ pub use self::{
 pub(crate) use self::{
     first_use::ask_once,
     overtaken::{is_unconfirmed, mark_outdated, pause_for_holder},
+    review::awaits_review,
 };
 pub use crate::{
     roster::pauses::{HINT, check, is_stopped, removal_hint},

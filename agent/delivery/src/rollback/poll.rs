@@ -1,6 +1,7 @@
 //! Asks the holders of many hosted homes, without a long wait for silent ones.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeSet, HashMap},
     path::{Path, PathBuf},
     sync::{
@@ -44,16 +45,16 @@ pub(super) fn compare(
 }
 
 /// Calls `ask` for each home with its holder. A holder that cannot be read proves nothing.
-pub(super) fn poll(
-    holders: &[(&Path, Settings)],
-    ask: impl Fn(&Path, &Settings) -> Result<(), DeliveryError> + Sync,
+pub(super) fn poll<H: Borrow<Settings> + Sync>(
+    holders: &[(&Path, H)],
+    ask: impl Fn(&Path, &H) -> Result<(), DeliveryError> + Sync,
 ) {
     let next = AtomicUsize::new(0);
     let silences = Mutex::new(HashMap::<Option<String>, usize>::new());
     let silences = || silences.lock().expect("no panic while it is held");
     let work = || {
         while let Some((home, holder)) = holders.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let endpoint = &holder.options.endpoint;
+            let endpoint = &holder.borrow().options.endpoint;
             if silences().get(endpoint) >= Some(&SILENCES_MAX) {
                 continue;
             }

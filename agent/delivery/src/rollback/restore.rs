@@ -99,7 +99,7 @@ pub fn ask_mirrors(homes: &[&Path], session: [u8; 16]) {
     // A refused confirmation changes nothing.
     let mut homes = homes.to_vec();
     homes.retain(|home| Pause::read(home).is_ok_and(|pause| pause.rival.is_none()));
-    mirrors::each_longer_copy(&homes, |home, copy| {
+    let unread = mirrors::each_longer_copy(&homes, |home, copy| {
         let mut restore = Restore::lock(home, session)?;
         restore.take(&copy)?;
         if is_stopped(home)? {
@@ -108,6 +108,23 @@ pub fn ask_mirrors(homes: &[&Path], session: [u8; 16]) {
         }
         Ok(())
     });
+
+    let record = |home: &Path, unread| -> Result<(), DeliveryError> {
+        if is_stopped(home)? && Pause::read(home)?.unread_mirrors != unread {
+            let mut restore = Restore::lock(home, session)?;
+            restore.pause.unread_mirrors = unread;
+            // The pause can have ended while this waited for the lock.
+            if is_stopped(home)? {
+                restore.save()?;
+            }
+        }
+        Ok(())
+    };
+    for (home, unread) in unread {
+        if let Err(error) = record(home, unread) {
+            tracing::warn!(%error, "cannot record which mirrors have answered");
+        }
+    }
 }
 
 /// Exclusive access to the pause of a home, which need not have begun.

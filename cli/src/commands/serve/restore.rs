@@ -48,7 +48,7 @@ pub(crate) struct ConfirmRestoreArgs {
     #[arg(long, requires = "names", conflicts_with_all = ["bundle", "revoke", "force", "dry_run"])]
     erasures_repeated: bool,
 
-    /// Print the list, and change nothing
+    /// Ask the buckets and mirrors, print the list, and confirm nothing
     #[arg(long)]
     dry_run: bool,
     /// Do not ask; required without a terminal
@@ -150,10 +150,11 @@ impl ConfirmRestoreArgs {
                 .map_err(|error| Error::from(error).within(format!("cannot use {file}")))?;
             context.note(format!("new log entries for {name} in {file}: {count}"));
         }
+        // Without their entries, the list would be that of the backup.
+        let tenants = self.tenants(service)?;
+        restore::ask_buckets(service, &tenants);
+        restore::ask_mirrors(service, tenants)?;
         if !self.dry_run {
-            let tenants = self.tenants(service)?;
-            restore::ask_buckets(service, &tenants);
-            restore::ask_mirrors(service, tenants)?;
             operations::copy::erasures::exchange_with_all(context, &context.open_home()?)?;
         }
         Ok(())
