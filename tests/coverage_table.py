@@ -7,7 +7,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 LOG, ALL = "the log (`agent/log`, `*/src/log/`)", "all"
-GOALS = {"`protocol`": 90, "`store/blocks`": 90, "`store/snapshot`": 90, LOG: 90, ALL: 85}
+GOALS = {"`protocol`": 90, "`store/blocks`": 90, "`store/snapshot`": 90, LOG: 90, ALL: 90}
 UNIT_TESTS = re.compile(r"^#\[cfg\(test\)\]\n(pub\(crate\) )?mod tests \{", re.MULTILINE)
 
 
