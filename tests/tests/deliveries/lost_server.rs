@@ -260,9 +260,10 @@ fn other_paths_keep_maps_and_tokens_and_blocks_come_when_needed() {
     let server = RunningAgent::run(&mut operator.command(&serve));
     acme.ok(&["subscribe", "--address", &server.url("")]);
     assert_eq!((remote("acme"), remote("birch")), (2, 2));
+    run(&acme, "sync").failed(1, "try again later");
+    service.ok("--home new tenant confirm-restore --yes");
     sync(&acme);
     assert_eq!(notes(&acme, "latest"), "anvil axe");
-    service.ok("--home new tenant confirm-restore --yes");
     let path = format!(
         "/api/v1/tenants/birch/snapshots/{}/car",
         cid.as_str().expect("text")
@@ -273,8 +274,6 @@ fn other_paths_keep_maps_and_tokens_and_blocks_come_when_needed() {
     operator.write("birch.car", answer.body);
     service.ok("--home new verify birch.car");
     assert_eq!((remote("acme"), remote("birch")), (0, 1));
-    // The paused server could not take the receipts.
-    sync(&acme);
     let tenants = service.object("--home new status", "tenants");
     assert_eq!(tenants["states"]["holds"], 1, "{tenants}");
 

@@ -70,7 +70,7 @@ fn delivery_before_a_damaged_one_stays_for_its_repair() {
         .find(|block| Some(&*block.cid.to_string()) == second);
     root.expect("a block").flip_bit();
 
-    run(&acme, "sync").exited(4, "is skipped");
+    run(&acme, "sync").exited(0, "is skipped");
     assert!(acme.snapshot_cids().contains(&first));
     run(&acme, "sync").succeeded();
 }

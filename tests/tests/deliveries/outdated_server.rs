@@ -86,8 +86,9 @@ fn rounds_go_on_without_a_silent_node_and_a_lost_delivery_only_warns() {
 fn rounds_wait_for_one_that_only_the_silent_node_has() {
     let (service, acme, silent) = with_silent_node();
     delete_mirrors_in_vault(&service);
-    sync(&acme);
+    run(&acme, "sync").failed(1, "try again later");
     run(&service.operator, "tenant confirm-restore --yes").exited(1, "continues by itself");
+    sync(&acme);
     run(&service.operator, "run nightly").exited(1, "waits for each node");
     assert_rejoins(&service, &silent);
 }

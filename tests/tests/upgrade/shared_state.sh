@@ -32,12 +32,13 @@ jq -e '.state == "done"' answer
 [ "$(api revoked jobs)" = 401 ]
 
 subscriber subscribe --address "$url"
-# In time, the archived delivery is overdue, which can fail `sync`.
+# The node gets no delivery before the confirmation. In time, the archived one is overdue, which can also fail `sync`.
+subscriber sync || true
+souverain tenant confirm-restore --yes
 subscriber sync || true
 subscriber import latest --into sqlite:restored.sqlite >/dev/null
 expect_rows 1
 
-souverain tenant confirm-restore --yes
 sqlite3 app.sqlite "INSERT INTO notes VALUES (1, 'axe')"
 souverain run nightly --json >round
 # Without reuse, the scan alone would take more.
