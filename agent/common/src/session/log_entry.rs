@@ -112,7 +112,7 @@ impl LogEntry {
         }
     }
 
-    /// Takes the entry out of the session, so that other use cases can run before [`LogEntry::resume`].
+    /// Takes the entry out of the session, so that other use cases can run before it is resumed.
     pub fn set_aside(&self) -> Option<PendingEntry> {
         self.pending.take()
     }

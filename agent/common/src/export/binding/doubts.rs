@@ -81,7 +81,7 @@ impl Doubts {
     }
 }
 
-/// Returns the ids of the [`strangers`], and those whose rows do not show that they are the same customers.
+/// Returns the ids of the strangers, and those whose rows do not show that they are the same customers.
 pub fn doubtful<'a>(
     tenants: impl Iterator<Item = &'a Bound> + Clone,
     census: &Census,

@@ -116,7 +116,7 @@ impl Bindings {
         self.compare_with(&predecessors, database, census, only)
     }
 
-    /// Does the same as [`Self::compare`], with predecessors that the caller has found among all tenants.
+    /// Does the same as `compare`, with predecessors that the caller has found among all tenants.
     pub fn compare_with(
         &self,
         predecessors: &Predecessors<'_>,
@@ -235,7 +235,7 @@ impl Bindings {
         )
     }
 
-    /// Returns the doubts that are new in this round, about the tenants that [`Self::compare`] has admitted.
+    /// Returns the doubts that are new in this round, about the tenants that `compare` has admitted.
     pub(crate) fn first_doubts(&self, database: &str, census: &Census) -> Doubts {
         let renamed = self.renamed_together(database, census);
         let admitted = self.tenants.iter().filter(|one| {
