@@ -144,7 +144,7 @@ impl TenantLog {
                     if let Some(mut delivery) = unthinned.remove(root)
                         && roots.is_none_or(|roots| roots.contains(root))
                     {
-                        delivery.is_thinned = true;
+                        delivery.is_forgotten = true;
                         self.deliveries.push(delivery);
                     }
                 }
@@ -186,8 +186,8 @@ impl TenantLog {
             .zip(0..)
             .collect();
         let placed = self.deliveries.iter().zip(0..);
-        self.unthinned = placed
-            .filter(|(one, _)| one.is_frequent && !one.is_thinned)
+        self.kept = placed
+            .filter(|(one, _)| !one.is_forgotten)
             .map(|(one, position)| (one.root, position))
             .collect();
     }

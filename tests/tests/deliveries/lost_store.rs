@@ -35,22 +35,19 @@ fn move_store(operator: &Sandbox, from: &str, to: &str) {
 }
 
 #[test]
-fn node_fetches_a_returned_delivery_and_the_forgotten_one_before_its_loss() {
+fn delivery_before_a_lost_one_stays_and_the_node_fetches_that_when_it_returns() {
     let service = Service::start();
     let (acme, first) = before_a_hidden_loss(&service);
     move_store(&service.operator, "tenants/acme", "lost");
     night(&service, "bit", 60);
     run(&acme, "sync").exited(0, "no longer has: 1");
-    assert!(!acme.snapshot_cids().contains(&first));
+    assert!(acme.snapshot_cids().contains(&first));
+    run(&acme, "status").exited(0, "could hide a loss: 1");
 
     move_store(&service.operator, "tenants/acme", "later");
     move_store(&service.operator, "lost", "tenants/acme");
     night(&service, "bit", 61);
-    let synced = run(&acme, "sync").exited(4, "the table notes has shrunk");
-    assert!(
-        !synced.stderr.contains("a copy of this home"),
-        "{synced:#?}"
-    );
+    run(&acme, "sync").exited(4, "the table notes has shrunk");
     assert!(acme.snapshot_cids().contains(&first));
 }
 
@@ -73,4 +70,17 @@ fn delivery_before_a_damaged_one_stays_for_its_repair() {
     run(&acme, "sync").exited(0, "is skipped");
     assert!(acme.snapshot_cids().contains(&first));
     run(&acme, "sync").succeeded();
+}
+
+#[test]
+fn consent_ends_the_wait_for_a_lost_delivery() {
+    let service = Service::start();
+    let (acme, _) = before_a_hidden_loss(&service);
+    move_store(&service.operator, "tenants/acme", "lost");
+    night(&service, "bit", 60);
+    sync(&acme);
+    run(&acme, "sync --accept-smaller").exited(0, "accepted the gaps");
+    night(&service, "bit", 61);
+    sync(&acme);
+    assert_eq!(acme.snapshot_cids().len(), 1);
 }

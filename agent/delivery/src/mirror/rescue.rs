@@ -42,7 +42,7 @@ pub(super) fn lost_deliveries(
     let all = &stock.history.deliveries;
     for one in all
         .iter()
-        .filter(|one| lost.contains(&one.seq) && !one.is_thinned)
+        .filter(|one| lost.contains(&one.seq) && !one.is_thinned())
     {
         let item = Item::File(one.contents);
         let name = head.blinded_name(item);

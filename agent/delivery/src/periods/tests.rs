@@ -11,7 +11,7 @@ fn history(events: &[(f64, Option<u64>)]) -> TenantLog {
         let Some(hours) = hours else {
             history.deliveries.push(Delivery {
                 is_frequent: false,
-                is_thinned: false,
+                is_forgotten: false,
                 seq,
                 entry: Cid::default(),
                 time_ms,

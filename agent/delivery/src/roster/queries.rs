@@ -294,7 +294,7 @@ fn history(sql: Sql<'_>, name: &str) -> ::sql::Result<TenantLog> {
         });
         Ok(Delivery {
             is_frequent: false,
-            is_thinned: false,
+            is_forgotten: false,
             seq: row.get(0)?,
             time_ms: row.get(1)?,
             plan: row.get(2)?,

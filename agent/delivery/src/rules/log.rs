@@ -45,9 +45,9 @@ pub struct TenantLog {
     /// Position in `deliveries`, by the CID of the entry.
     #[serde(skip)]
     pub(crate) positions: HashMap<Cid, usize>,
-    /// Position of each frequent delivery that is not thinned, by its root.
+    /// Position of each delivery that is not forgotten, by its root.
     #[serde(skip)]
-    pub(crate) unthinned: HashMap<Cid, usize>,
+    pub(crate) kept: HashMap<Cid, usize>,
     /// Size of the log when each set of rules was last applied. Only an [abridged](Self::abridged) history knows it.
     pub thinned: BTreeMap<String, u64>,
     /// Index of the last delivery that was left out only because the home lacked it. A server can still have such a delivery.
@@ -72,9 +72,9 @@ pub struct Delivery {
     pub plan: String,
     /// True if its plan has `every`, so that default rules thin it.
     pub is_frequent: bool,
-    /// True if it is frequent, and a later entry forgets it or delivers it again. If the server lacks any other, it has lost that.
-    #[serde(default)]
-    pub is_thinned: bool,
+    /// True if a later entry forgets it, or delivers it again. If the server lacks any other, it has lost that.
+    #[serde(default, rename = "is_thinned")]
+    pub is_forgotten: bool,
     /// Receipts with a valid signature.
     pub receipts: Vec<Receipt>,
 }
@@ -104,6 +104,12 @@ impl Delivery {
         self.time_ms / DAY_MS
     }
 
+    /// Returns true for a frequent delivery that a later one has replaced.
+    #[must_use]
+    pub fn is_thinned(&self) -> bool {
+        self.is_frequent && self.is_forgotten
+    }
+
     pub(crate) fn of(entry: Cid, fields: &EntryFields) -> Option<Self> {
         let [root, contents, plan @ ..] = &fields.subject[..] else {
             return None;
@@ -117,7 +123,7 @@ impl Delivery {
             contents: *contents,
             plan: String::from_utf8_lossy(&inlined(plan)).into_owned(),
             is_frequent: plan.contains(&frequent_mark()),
-            is_thinned: false,
+            is_forgotten: false,
             receipts: Vec::new(),
         })
     }
@@ -136,13 +142,11 @@ impl TenantLog {
         };
         if let Some(delivery) = Delivery::of(entry, fields) {
             self.positions.insert(entry, self.deliveries.len());
-            if delivery.is_frequent {
-                self.thin(&delivery.root);
-                self.unthinned.insert(delivery.root, self.deliveries.len());
-            }
+            self.forget(&delivery.root);
+            self.kept.insert(delivery.root, self.deliveries.len());
             self.deliveries.push(delivery);
         } else if fields.action == Action::FORGET {
-            fields.subject.iter().for_each(|root| self.thin(root));
+            fields.subject.iter().for_each(|root| self.forget(root));
         } else if fields.action == Action::DELIVER_RECEIPT {
             if let Some((entry, receipt)) = Receipt::verify(&fields.actor, &fields.subject)
                 && let Some(&position) = self.positions.get(&entry)
@@ -238,9 +242,9 @@ impl TenantLog {
         newest.ended.is_none().then_some(newest.fingerprint)
     }
 
-    fn thin(&mut self, root: &Cid) {
-        if let Some(position) = self.unthinned.remove(root) {
-            self.deliveries[position].is_thinned = true;
+    fn forget(&mut self, root: &Cid) {
+        if let Some(position) = self.kept.remove(root) {
+            self.deliveries[position].is_forgotten = true;
         }
     }
 

@@ -38,7 +38,7 @@ impl Subscription {
         // The list of tables comes and goes with its delivery, and needs no lock of the store.
         TenantLog::skim(home, log, |one| {
             is_named(one)
-                || (one.seq >= self.handled && !one.is_thinned)
+                || (one.seq >= self.handled && !one.is_thinned())
                 || files::kept_path(home, &one.contents).exists()
         })
     }

@@ -22,6 +22,8 @@ pub(crate) enum Event {
     LostStore,
     /// The server loses its nth newest delivery.
     Rot(u8),
+    /// The nth newest delivery of the server is damaged, or an earlier damage is repaired.
+    Damage(u8),
     MirrorOutage,
     /// The mirror hides its nth newest delivery, or shows it again.
     GapAtMirror(u8),
@@ -61,7 +63,8 @@ impl Event {
             45..46 => Self::OlderServer,
             46..50 => Self::ConfirmRestore,
             50..52 => Self::LostStore,
-            52..55 => Self::Rot(nth),
+            52..54 => Self::Rot(nth),
+            54..55 => Self::Damage(nth),
             55..58 => Self::MirrorOutage,
             58..63 => Self::GapAtMirror(nth),
             63..65 => Self::Audit,

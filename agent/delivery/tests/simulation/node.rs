@@ -129,7 +129,7 @@ impl Node {
 
             let is_in_turn = matches!(action, Action::Fetch(_));
             let seq = delivery.seq;
-            let stand_in = stand_in.filter(|_| is_in_turn && !delivery.is_thinned);
+            let stand_in = stand_in.filter(|_| is_in_turn && !delivery.is_thinned());
             let sent = source.send(seq).or_else(|| stand_in?.send(seq));
             if *budget == 0 || (sent.is_none() && log.is_newest(delivery) && is_in_turn) {
                 is_complete = false;
@@ -147,7 +147,8 @@ impl Node {
                 let may_have = |mirror: &Place| {
                     mirror.is_down || mirror.log.size() <= seq || mirror.disk.contains_key(&seq)
                 };
-                let is_open = !is_server || stand_in.is_some_and(may_have);
+                let is_damaged = source.disk.contains_key(&seq);
+                let is_open = !is_server || is_damaged || stand_in.is_some_and(may_have);
                 let gap = if is_open { Gap::Open } else { Gap::Closed };
                 self.subscription.arrivals.miss(delivery, gap);
             }
@@ -237,9 +238,7 @@ impl Node {
                         format!("held stays held: {seq} had the last {lost:?}")
                     })?;
                 }
-                // All sources have called it gone. If one has it again, the node has not reached that source since.
-                None if self.subscription.arrivals.gap(next) == Some(Gap::Closed) => {}
-                None => require(next.is_thinned || !can_get(next), || {
+                None => require(self.may_give_up(next, &can_get), || {
                     format!(
                         "held stays held: {seq} is forgotten before {} has come",
                         next.seq
@@ -248,6 +247,12 @@ impl Node {
             }
         }
         Ok(())
+    }
+
+    /// Returns true if the server has forgotten a delivery, and no source had it when the node last asked.
+    fn may_give_up(&self, missing: &Delivery, can_get: impl Fn(&Delivery) -> bool) -> bool {
+        let is_closed = self.subscription.arrivals.gap(missing) == Some(Gap::Closed);
+        missing.is_thinned() || (missing.is_forgotten && (is_closed || !can_get(missing)))
     }
 
     /// Returns true if a delivery with all of a part is still here, was repaired, or was given up by the tenant.

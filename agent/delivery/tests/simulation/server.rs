@@ -57,6 +57,13 @@ impl Place {
         self.disk.get(&seq).filter(|_| is_available)
     }
 
+    /// Sends a hidden delivery again, hides the nth newest, or does both.
+    pub(crate) fn hide(&mut self, nth: u8) {
+        if self.hidden.pop_first().is_none() || nth.is_multiple_of(2) {
+            self.hidden.extend(self.disk.keys().nth_back(nth.into()));
+        }
+    }
+
     /// Lets a mirror follow its server. It keeps the deliveries that the server has lost.
     pub(crate) fn follow(&mut self, server: &Self, forgotten: &[u64]) -> Checked {
         if self.is_down {

@@ -112,12 +112,8 @@ impl World {
                 home.disk.retain(|seq, _| Some(*seq) != rotten);
             }
             Event::MirrorOutage => self.mirror.is_down ^= true,
-            Event::GapAtMirror(nth) => {
-                let Place { disk, hidden, .. } = &mut self.mirror;
-                if hidden.pop_first().is_none() || nth % 2 == 0 {
-                    hidden.extend(disk.keys().nth_back(nth.into()));
-                }
-            }
+            Event::Damage(nth) => home.hide(nth),
+            Event::GapAtMirror(nth) => self.mirror.hide(nth),
             Event::Audit => self.audit()?,
             Event::Node(number, event) => self.at_node(number, event)?,
         }

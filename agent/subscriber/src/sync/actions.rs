@@ -6,13 +6,10 @@ use delivery::{
     Contents, DeliveryError, TenantLog,
     fetch::Fetched,
     periods::time,
-    rules::{Action, Arrival, Arrivals, Delivery, Gap, next},
+    rules::{Action, Arrival, Delivery, Gap, next},
 };
 use protocol::{log::entry, manifest::OmissionKind};
-use snapshot::{
-    catalog::{self, delivered},
-    clock::now_ms,
-};
+use snapshot::{catalog::delivered, clock::now_ms};
 use store::Store;
 
 use super::{
@@ -45,7 +42,6 @@ impl Receiver<'_, '_> {
             let told = self.subscription.arrivals.clone();
             let mut actions = batch.iter();
             let done = actions.try_for_each(|action| self.act(history, *action, &mut progress));
-            let done = done.and_then(|()| self.fetch_again(history, &told, &mut progress));
             let reported =
                 losses::report(self.session, self.home, self.subscription, history, &told);
             done.and(reported)?;
@@ -55,25 +51,6 @@ impl Receiver<'_, '_> {
 
         self.note_gone(&progress.sources);
         Ok(progress.arrived.len())
-    }
-
-    /// Fetches the forgotten deliveries that a late one has shown to be the last before a loss.
-    fn fetch_again(
-        &mut self,
-        history: &TenantLog,
-        told: &Arrivals,
-        progress: &mut Progress,
-    ) -> Result<(), Error> {
-        for seq in self.subscription.arrivals.revealed_since(told) {
-            let store = self.session.open_store_to_read("sync")?;
-            if let Some(delivery) = history.delivery(seq)
-                && catalog::snapshot(&store, &delivery.root)?.is_none()
-            {
-                drop(store);
-                self.act(history, Action::Hurry(delivery), progress)?;
-            }
-        }
-        Ok(())
     }
 
     fn act(
@@ -205,9 +182,7 @@ impl Receiver<'_, '_> {
 
         let root = &delivery.root;
         let own = home.peer_id().to_string();
-        let series = self.subscription.arrivals.0.get(&delivery.plan);
-        let is_new = series.is_none_or(|series| series.arrival(delivery.seq).is_none());
-        if is_new && delivery.receipts.iter().any(|one| one.node == own) {
+        if delivery.receipts.iter().any(|one| one.node == own) {
             let text = format!(
                 "a copy of this home has already confirmed the delivery {root}; unless this home was restored, give each machine its own ticket"
             );

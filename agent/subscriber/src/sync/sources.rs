@@ -144,7 +144,7 @@ impl Receiver<'_, '_> {
         if !asks_all
             || history.is_newest(delivery)
             || subscription.mirrors.places.is_empty()
-            || delivery.is_thinned
+            || delivery.is_thinned()
             || !matches!(cause, DeliveryError::Refused(_) | DeliveryError::Invalid(_))
         {
             return Ok(Outcome::Missed(cause, gap));
@@ -264,7 +264,7 @@ impl Receiver<'_, '_> {
         let all = self.subscription.history(home)?.deliveries;
         Ok(all
             .iter()
-            .all(|one| one.seq != delivery.seq || one.is_thinned))
+            .all(|one| one.seq != delivery.seq || one.is_thinned()))
     }
 
     /// Says how to get a delivery of which a mirror has only the blocks.

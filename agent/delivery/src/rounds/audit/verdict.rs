@@ -297,7 +297,7 @@ fn history(track: &Track, end_ms: u64) -> TenantLog {
             }),
             ItemKind::Delivery { received_ms, .. } => history.deliveries.push(Delivery {
                 is_frequent: false,
-                is_thinned: false,
+                is_forgotten: false,
                 seq,
                 entry: Cid::default(),
                 time_ms,

@@ -129,22 +129,6 @@ impl Arrivals {
         self.0.values().flat_map(|series| series.verdict.losses())
     }
 
-    /// Returns the deliveries that must stay because of a loss which has shown since a gap of `before` was filled.
-    #[must_use]
-    pub fn revealed_since(&self, before: &Self) -> BTreeSet<u64> {
-        let mut revealed = BTreeSet::new();
-        for (plan, series) in &self.0 {
-            if let Some(before) = before.0.get(plan)
-                && before.gaps.keys().any(|seq| series.arrival(*seq).is_some())
-            {
-                let losses = series.verdict.losses();
-                let new = losses.filter(|loss| !before.verdict.spared.contains(loss));
-                revealed.extend(new.map(|loss| loss.seq));
-            }
-        }
-        revealed
-    }
-
     /// Returns true if the tenant has accepted a later delivery of the same plan.
     #[must_use]
     pub fn has_accepted(&self, delivery: &Delivery) -> bool {
@@ -167,7 +151,7 @@ impl Arrivals {
     pub fn miss(&mut self, delivery: &Delivery, gap: Gap) {
         let series = self.series_mut(&delivery.plan);
         let has_arrived = series.arrival(delivery.seq).is_some();
-        if has_arrived || (gap == Gap::Closed && delivery.is_thinned) {
+        if has_arrived || (gap == Gap::Closed && delivery.is_thinned()) {
             series.gaps.remove(&delivery.seq);
         } else {
             series.gaps.insert(delivery.seq, gap);

@@ -30,7 +30,7 @@ pub enum Offer {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Action<'a> {
-    /// Try a delivery out of its turn, such as the newest frequent one. A failure leaves no gap.
+    /// Try the newest frequent delivery before those that wait. After a failure, it still has its turn.
     Hurry(&'a Delivery),
     Fetch(&'a Delivery),
     /// Stop asking for a delivery that the server has thinned.
@@ -64,7 +64,7 @@ pub fn next<'a>(
     for one in &log.deliveries {
         let gap = arrivals.gap(one);
         if one.seq < from && gap != Some(Gap::Open) {
-            if gap.is_some() && one.is_thinned {
+            if gap.is_some() && one.is_thinned() {
                 actions.push(Action::GiveUp(one));
             } else if gap.is_some()
                 && retries
@@ -77,12 +77,12 @@ pub fn next<'a>(
         }
 
         let may_wait = !retries && gap.is_some() && arrivals.has_reached(one);
-        if (one.is_thinned || may_wait)
+        if (one.is_thinned() || may_wait)
             && let Some((roots, newest)) = &*listed
             && !roots.contains(&one.root)
         {
             // A source that is behind has not replaced it.
-            let is_replaced = one.is_thinned && newest.get(&*one.plan) > Some(&one.seq);
+            let is_replaced = one.is_thinned() && newest.get(&*one.plan) > Some(&one.seq);
             actions.extend((is_replaced && gap.is_some()).then_some(Action::GiveUp(one)));
             if is_replaced || may_wait {
                 continue;
@@ -125,7 +125,7 @@ fn keeps_rows<'a>(
     for one in chain {
         let contents = match source.contents(one) {
             Offer::Sent(contents) => contents,
-            Offer::Gone if one.is_thinned => continue,
+            Offer::Gone if one.is_thinned() => continue,
             Offer::Gone | Offer::Failed => return false,
         };
         if loses(&contents, &newest) || previous.is_some_and(|old| loses(&old, &contents)) {

@@ -33,14 +33,19 @@ impl Arrivals {
         all
     }
 
-    /// Returns the last arrival before each delivery that a later one has passed. That can come at any time, and show a loss.
+    /// Returns the last arrival before each missing delivery that could show a loss: one that can still come, or that the server has lost.
     #[must_use]
     pub fn before_gaps(&self, log: &TenantLog, handled: u64) -> Vec<&Arrival> {
         let mut seen = BTreeSet::new();
         let mut found = Vec::new();
         for delivery in &log.deliveries {
-            let is_awaited = delivery.seq >= handled || self.gap(delivery) == Some(Gap::Open);
-            if is_awaited
+            let is_in_doubt = match self.gap(delivery) {
+                Some(Gap::Open) => true,
+                // The rules of the server keep the deliveries that show a loss.
+                Some(Gap::Closed) if !delivery.is_forgotten => true,
+                Some(Gap::Closed) | None => delivery.seq >= handled,
+            };
+            if is_in_doubt
                 && self.has_reached(delivery)
                 && let Some(series) = self.0.get(&delivery.plan)
                 && let Err(next) = series.place(delivery.seq)

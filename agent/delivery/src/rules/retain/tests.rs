@@ -84,7 +84,7 @@ impl Life {
             contents: root(seq),
             plan: "plan".to_owned(),
             is_frequent: self.policy.thins,
-            is_thinned: false,
+            is_forgotten: false,
             receipts: Vec::new(),
         });
         seq
