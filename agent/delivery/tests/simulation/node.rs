@@ -43,9 +43,12 @@ pub(crate) struct Node {
     repaired: Vec<(u64, Part)>,
     /// True once a delivery has come after more later ones than a series remembers.
     has_very_late: bool,
+    /// True once a gap was closed. A source can still bring its delivery.
+    has_closed_gap: bool,
 }
 
 struct Reader<'a> {
+    handled: u64,
     disk: &'a Disk,
     arrived: &'a Disk,
     repaired: &'a mut Vec<(u64, Part)>,
@@ -68,6 +71,7 @@ impl Node {
             accepted: BTreeMap::new(),
             repaired: Vec::new(),
             has_very_late: false,
+            has_closed_gap: false,
         }
     }
 
@@ -112,6 +116,7 @@ impl Node {
         self.log.take(&source.log)?;
         let log = self.log.facts.clone();
         let subscription = &self.subscription;
+        let told = self.series();
         let mut is_complete = true;
         for action in next(
             &log,
@@ -157,8 +162,14 @@ impl Node {
             }
         }
 
-        let gaps = self.series().gaps.into_iter();
-        let asked = gaps.filter(|(_, gap)| is_complete && (is_server || *gap == Gap::Open));
+        let gaps = self.series().gaps;
+        self.has_closed_gap |= gaps.values().any(|gap| *gap == Gap::Closed);
+        if self.series() != told {
+            self.change(|series, reader| series.judge(reader).map(drop));
+        }
+        let asked = gaps
+            .into_iter()
+            .filter(|(_, gap)| is_complete && (is_server || *gap == Gap::Open));
         let skipped = asked
             .map(|(seq, _)| seq)
             .find(|seq| source.send(*seq).is_some());
@@ -346,22 +357,27 @@ impl Node {
             return Ok(());
         }
         let mut in_order = Series::default();
+        in_order.gaps.clone_from(&own.gaps);
         in_order.arrivals = self
             .arrived
             .keys()
             .map(|seq| self.arrival(*seq, 0))
             .collect();
         let mut reader = Reader {
+            handled: self.subscription.handled,
             disk: &self.arrived,
             arrived: &self.arrived,
             repaired: &mut Vec::new(),
         };
         let Ok(_) = in_order.judge(&mut reader);
 
-        in_order
-            .verdict
-            .spared
-            .retain(|one| !self.has_seen_repair(one));
+        // A repair counts across a closed gap.
+        if self.has_closed_gap {
+            in_order
+                .verdict
+                .spared
+                .retain(|one| !self.has_seen_repair(one));
+        }
         // A repair stays one, even if a late delivery shows that the repaired one was not good.
         let lacking = &in_order.verdict.lacking;
         let has_all = self.disk.len() == self.arrived.len()
@@ -398,6 +414,7 @@ impl Node {
     ) {
         let series = self.subscription.arrivals.series_mut(PLAN);
         let mut reader = Reader {
+            handled: self.subscription.handled,
             disk: &self.disk,
             arrived: &self.arrived,
             repaired: &mut self.repaired,
@@ -413,6 +430,10 @@ impl Node {
 
 impl Inspector for Reader<'_> {
     type Error = Infallible;
+
+    fn handled(&self) -> u64 {
+        self.handled
+    }
 
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, Infallible> {
         Ok(self.arrived.get(&seq).map(|one| one.contents.clone()))

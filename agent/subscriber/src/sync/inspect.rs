@@ -33,6 +33,7 @@ pub(super) struct Reader<'a> {
     pub(super) store: &'a Store,
     pub(super) history: &'a TenantLog,
     pub(super) keys: FurtherKeys,
+    handled: u64,
     identities: OnceCell<Option<Identities>>,
     lists: HashMap<u64, Option<Rc<Contents>>>,
 }
@@ -51,6 +52,7 @@ impl<'a> Reader<'a> {
             store,
             history,
             keys: FurtherKeys::of(subscription),
+            handled: subscription.handled,
             identities: OnceCell::new(),
             lists: HashMap::new(),
         }
@@ -199,6 +201,10 @@ impl<'a> Reader<'a> {
 
 impl Inspector for Reader<'_> {
     type Error = Error;
+
+    fn handled(&self) -> u64 {
+        self.handled
+    }
 
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, Error> {
         if !self.lists.contains_key(&seq)

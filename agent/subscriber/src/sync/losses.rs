@@ -50,7 +50,7 @@ pub(super) fn report(
         let outstanding = subscription.arrivals.outstanding(history, &plan, &tried);
         let series = subscription.arrivals.series_mut(&plan);
         let told = told.0.get(&plan).unwrap_or(&blank);
-        if series.arrivals == told.arrivals {
+        if series.arrivals == told.arrivals && series.gaps == told.gaps {
             continue;
         }
 

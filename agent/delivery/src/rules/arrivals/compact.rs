@@ -94,6 +94,10 @@ impl Series {
 impl<I: Inspector> Inspector for Cursory<'_, I> {
     type Error = I::Error;
 
+    fn handled(&self) -> u64 {
+        self.inspector.handled()
+    }
+
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, I::Error> {
         self.inspector.contents(seq)
     }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, rc::Rc};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Arrival, Series};
+use super::{Arrival, Gap, Series};
 use crate::{
     Contents, Table,
     rules::{Loss, Shrinkage, Summary, loss},
@@ -13,6 +13,9 @@ use crate::{
 /// Reads the deliveries of a node, by the indexes of their entries.
 pub trait Inspector {
     type Error;
+
+    /// Returns the index from which the node has yet to ask for deliveries in their turn.
+    fn handled(&self) -> u64;
 
     /// Returns the list of the tables of a delivery, which outlasts its data.
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, Self::Error>;
@@ -232,6 +235,11 @@ impl<I: Inspector> Judge<'_, I> {
 
     /// Keeps the last good delivery only for what the next good one has not brought back.
     fn end_loss(&mut self, good: &Arrival, next: &Arrival) -> Result<(), I::Error> {
+        // Only the very next good delivery repairs, and that can be one which has yet to come.
+        let mut between = self.series.gaps.range(good.seq..next.seq);
+        let is_next =
+            next.seq < self.inspector.handled() && between.all(|(_, gap)| *gap == Gap::Closed);
+
         let own = self.verdict.losses().filter(|one| one.seq == good.seq);
         for spared in own.cloned().collect::<Vec<_>>() {
             let is_refilled = match &spared.part {
@@ -243,7 +251,9 @@ impl<I: Inspector> Judge<'_, I> {
                 later: next.seq,
                 part: spared.part.clone(),
             };
-            if self.was_repaired(good, &spared.part) || (is_refilled && self.ask(question)?) {
+            if self.was_repaired(good, &spared.part)
+                || (is_next && is_refilled && self.ask(question)?)
+            {
                 self.verdict.spared.retain(|other| *other != spared);
             }
         }
