@@ -174,7 +174,7 @@ fn restored_server_sends_no_delivery_until_the_confirmation() {
     service.go_back(&ALL);
     service.restart_for(&[&acme, &stolen]);
     for node in [&stolen, &acme] {
-        run(node, "sync").failed(1, "try again later");
+        run(node, "sync").failed(1, "was restored");
         assert!(node.snapshot_cids().is_empty());
     }
     service

@@ -1,9 +1,9 @@
 //! Records the deliveries that no source has sent, and tells the tenant.
 
-use common::{Error, text::Printable};
+use common::{Error, ErrorCode, text::Printable};
 use delivery::{
     DeliveryError, MirrorError, TenantLog,
-    format::wire::Refusal,
+    format::wire::{Answer, Ask, Refusal},
     rules::{Delivery, Gap},
 };
 
@@ -33,6 +33,16 @@ impl Receiver<'_, '_> {
         );
         if is_gone && is_newest && self.may_be_lost(history, delivery) {
             return self.skip_lost(delivery);
+        }
+
+        if matches!(cause, DeliveryError::Refused(Refusal::Failed))
+            && matches!(self.client.ask(Ask::Awaited), Ok(Answer::Wanted(_)))
+        {
+            let text = "the server was restored, and sends no delivery until its operator has confirmed that";
+            let hint = "try again later; if it stays so, tell the operator";
+            return Err(Error::failed(text)
+                .with_code(ErrorCode::Busy)
+                .with_hint(hint));
         }
 
         // The operator can put such a delivery back.
