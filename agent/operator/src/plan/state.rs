@@ -17,7 +17,11 @@ use std::{
 };
 
 use common::{
-    Error, Session, error::without_cache, export::plan_map, hosted::Hosted, text::in_seconds,
+    Error, Session,
+    error::without_cache,
+    export::plan_map,
+    hosted::Hosted,
+    text::{first_few, in_seconds},
 };
 use delivery::periods;
 use protocol::manifest::is_tag;
@@ -71,13 +75,23 @@ pub struct LastRun {
 }
 
 impl LastRun {
-    /// Updates the last full run of a plan with later retries of single tenants: clears a resolved error, and
-    /// advances the time of delivery.
+    /// Updates the error and the time of delivery of the last full run with later retries of single tenants.
     #[must_use]
     pub fn amended(mut self, hosted: &Hosted, plan: &str) -> Self {
-        if self.is_of_tenants && hosted.failing(plan).next().is_none() {
-            self.error = None;
+        if self.is_of_tenants {
+            let failing = hosted.failing(plan).map(|one| one.tenant.name.clone());
+            let failing: Vec<_> = failing.collect();
+            let mut delivered = hosted
+                .tenants()
+                .filter_map(|one| one.plan(plan)?.delivered_ms);
+            if failing.is_empty() {
+                self.error = None;
+            } else if delivered.any(|time| in_seconds(periods::time(time)) > self.time) {
+                let names = first_few(failing.into_iter());
+                self.error = Some(format!("still cannot deliver to {names}"));
+            }
         }
+
         let served = hosted.tenants().filter(|tenant| tenant.is_served());
         let oldest = served
             .map(|tenant| tenant.plan(plan)?.delivered_ms)

@@ -52,6 +52,17 @@ fn quota_and_damaged_home_stop_no_other_tenant() {
     ran.assert_says("cannot deliver to 2 of 3 tenants: acme, bolt");
     assert!(ran.tenants["acme"]["error"].to_string().contains("quota"));
     assert!(service.content("tenants/cora").contains("cora-user"));
+
+    let sandbox = &service.sandbox;
+    store::quota::set(&sandbox.path("tenants/acme"), None).expect("sets");
+    sandbox
+        .run_at("+1m", &["run", "nightly", "--only", "acme"])
+        .succeeded();
+    let status = sandbox.run_at("+2m", &["status"]);
+    assert!(
+        status.stdout.contains("still cannot deliver to bolt"),
+        "{status:#?}"
+    );
 }
 
 #[test]
