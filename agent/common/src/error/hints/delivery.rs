@@ -46,7 +46,7 @@ impl Explain for DeliveryError {
                 "wait for the operator's next round, or add another mirror; `souverain recover --from HOLDER` reads the deliveries without this file",
             ),
             Self::Mirror(MirrorError::WrongKey) => failed(
-                "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`, or run `souverain subscribe --confirm FINGERPRINT` on a node that is the mirror; without the log, `souverain recover` reads a holder",
+                "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`, or run `souverain subscribe --confirm FINGERPRINT` on a node that is the mirror; if the key is right, the mirror is damaged; without the log, `souverain recover` reads a holder",
             ),
             Self::Mirror(MirrorError::NoLog) => failed(
                 "check the mirror, and that `--vkey` is the key of the tenant's own log, not that for `--all-tenants`; a Kubo peer also needs `--from ipfs://CID`; without the log, `souverain recover` reads a holder",
