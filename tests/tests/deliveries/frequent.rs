@@ -205,7 +205,7 @@ fn default_rules_keep_the_first_and_latest_losses_of_a_table_that_fills_again() 
     }
     resume(&mut service, &acme);
     acme.run_at("+2d", &["sync"])
-        .exited(0, "the table notes has shrunk");
+        .exited(4, "the table notes has shrunk");
     assert!(acme.snapshot_cids().contains(&losses[0][0]));
 }
 

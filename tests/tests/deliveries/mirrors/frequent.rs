@@ -238,6 +238,6 @@ fn default_rules_keep_the_one_before_a_restore_and_leave_the_lost_ones_at_the_mi
     assert!(world.deliveries().contains(&restored));
     let line = format!("subscribe --from {}", world.path("vault"));
     run(&world.acme, &line).succeeded();
-    run(&world.acme, "sync").exited(0, "further deliveries that the server cannot send");
+    run(&world.acme, "sync").exited(4, "further deliveries that the server cannot send");
     world.assert_spared(&before_loss);
 }
