@@ -11,17 +11,14 @@
 //! Servers do not share the content of a lock, so a shared state has the start of a run in `NAME.began`.
 
 use std::{
+    collections::HashSet,
     fs,
     io::{self, Write},
     path::{Path, PathBuf},
 };
 
 use common::{
-    Error, Session,
-    error::without_cache,
-    export::plan_map,
-    hosted::Hosted,
-    text::{first_few, in_seconds},
+    Error, Session, error::without_cache, export::plan_map, hosted::Hosted, text::in_seconds,
 };
 use delivery::periods;
 use protocol::manifest::is_tag;
@@ -78,18 +75,13 @@ impl LastRun {
     /// Updates the error and the time of delivery of the last full run with later retries of single tenants.
     #[must_use]
     pub fn amended(mut self, hosted: &Hosted, plan: &str) -> Self {
-        if self.is_of_tenants {
-            let failing = hosted.failing(plan).map(|one| one.tenant.name.clone());
-            let failing: Vec<_> = failing.collect();
-            let mut delivered = hosted
-                .tenants()
-                .filter_map(|one| one.plan(plan)?.delivered_ms);
-            if failing.is_empty() {
-                self.error = None;
-            } else if delivered.any(|time| in_seconds(periods::time(time)) > self.time) {
-                let names = first_few(failing.into_iter());
-                self.error = Some(format!("still cannot deliver to {names}"));
-            }
+        if self.is_of_tenants && self.error.is_some() {
+            let failing: HashSet<_> = hosted.failing(plan).map(|one| &one.tenant.name).collect();
+            let groups = hosted.overview.groups.iter();
+            let own =
+                groups.filter(|group| group.tenants.iter().any(|name| failing.contains(name)));
+            let texts: Vec<_> = own.map(|group| group.text.as_str()).collect();
+            self.error = (!failing.is_empty()).then(|| texts.join("; "));
         }
 
         let served = hosted.tenants().filter(|tenant| tenant.is_served());

@@ -55,14 +55,10 @@ fn quota_and_damaged_home_stop_no_other_tenant() {
 
     let sandbox = &service.sandbox;
     store::quota::set(&sandbox.path("tenants/acme"), None).expect("sets");
-    sandbox
-        .run_at("+1m", &["run", "nightly", "--only", "acme"])
-        .succeeded();
-    let status = sandbox.run_at("+2m", &["status"]);
-    assert!(
-        status.stdout.contains("still cannot deliver to bolt"),
-        "{status:#?}"
-    );
+    sandbox.ok(&["run", "nightly", "--only", "acme"]);
+    let status = sandbox.run(&["status"]).exited(1, "bolt");
+    let line = status.stdout.lines().next().expect("the line of the plan");
+    assert!(line.contains("bolt") && !line.contains("acme"), "{line}");
 }
 
 #[test]
