@@ -159,7 +159,10 @@ impl Life {
 
         self.world.run(&node.home, "sync").incomplete();
         let held = list(&self.world, node);
-        let mut held = held.iter().map(|cid| restore(&self.world, &node.home, cid));
+        let mut held = held
+            .iter()
+            .rev()
+            .map(|cid| restore(&self.world, &node.home, cid));
         assert!(
             held.any(|data| data == before_loss),
             "all of its own: the delivery before the loss stays at the mirror"
