@@ -113,13 +113,9 @@ impl Review {
     }
 }
 
-/// Returns true until the operator has confirmed the subscribers of a restored home. A mere claim of a node is no sign of a restore.
+/// Returns true while a restored home can have subscribers that were revoked. A mere claim of a node is no sign of a restore.
 pub(crate) fn awaits_review(home: &Path) -> Result<bool, DeliveryError> {
-    if !tlog::hosted::is_paused(home)? {
-        return Ok(false);
-    }
-    let pause = Pause::read(home)?;
-    Ok(!pause.is_confirmed && pause.reason(home)? != Reason::Claim)
+    Ok(tlog::hosted::is_paused(home)? && Pause::read(home)?.reason(home)? != Reason::Claim)
 }
 
 impl fmt::Display for Awaited {
