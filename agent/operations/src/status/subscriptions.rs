@@ -149,6 +149,13 @@ pub(super) fn report(
                 subscription.tenant
             );
             warn("delivery-skipped", &text)?;
+            found.add(notice(
+                &subscription,
+                "skipped",
+                text,
+                "ask the server again",
+                &["sync"],
+            ));
         }
         if let Some(first) = omissions::summarize(&node.omissions).first() {
             session.note(format!(
@@ -160,15 +167,23 @@ pub(super) fn report(
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
             let hint = "ask the operator, or accept the loss";
-            found.add(Finding {
-                severity: Severity::Notice,
-                tenants: vec![subscription.tenant.clone()],
-                ..Finding::new("earlier_loss", text, hint)
-                    .with_command(&["sync", "--accept-smaller"])
-            });
+            found.add(notice(
+                &subscription,
+                "earlier_loss",
+                text,
+                hint,
+                &["sync", "--accept-smaller"],
+            ));
         }
         if let Some(text) = open_gaps(&subscription, &node.log) {
             session.note(Printable(&text));
+            found.add(notice(
+                &subscription,
+                "gap",
+                text,
+                "ask the sources again, or accept the gaps",
+                &["sync"],
+            ));
         }
         if node.log.left.is_none() && !subscription.keys.are_wrong() {
             subscribed_keys::warn(session, home, &subscription)?;
@@ -188,6 +203,20 @@ pub(super) fn report(
         }
     }
     Ok(())
+}
+
+fn notice(
+    subscription: &Subscription,
+    cause: &'static str,
+    text: String,
+    hint: &str,
+    command: &[&str],
+) -> Finding<&'static str> {
+    Finding {
+        severity: Severity::Notice,
+        tenants: vec![subscription.tenant.clone()],
+        ..Finding::new(cause, text, hint).with_command(command)
+    }
 }
 
 /// Describes the missing deliveries for which the rules wait.
