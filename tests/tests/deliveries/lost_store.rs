@@ -40,9 +40,14 @@ fn delivery_before_a_lost_one_stays_and_the_node_fetches_that_when_it_returns() 
     let (acme, first) = before_a_hidden_loss(&service);
     move_store(&service.operator, "tenants/acme", "lost");
     night(&service, "bit", 60);
-    run(&acme, "sync").exited(0, "no longer has: 1");
+    run(&acme, "sync").exited(4, "the table notes has shrunk");
     assert!(acme.snapshot_cids().contains(&first));
-    run(&acme, "status").exited(0, "could hide a loss: 1");
+    assert!(
+        run(&acme, "status --json")
+            .succeeded()
+            .stdout
+            .contains(r#""cause":"gap""#)
+    );
 
     move_store(&service.operator, "tenants/acme", "later");
     move_store(&service.operator, "lost", "tenants/acme");
@@ -67,9 +72,34 @@ fn delivery_before_a_damaged_one_stays_for_its_repair() {
         .find(|block| Some(&*block.cid.to_string()) == second);
     root.expect("a block").flip_bit();
 
-    run(&acme, "sync").exited(0, "is skipped");
+    run(&acme, "sync").exited(4, "is skipped");
     assert!(acme.snapshot_cids().contains(&first));
     run(&acme, "sync").succeeded();
+}
+
+#[test]
+fn operator_cannot_hide_a_loss_by_forgetting_its_delivery() {
+    for (text, is_lost) in [("bit", true), ("awl", false)] {
+        let service = Service::start();
+        let (acme, first) = before_a_hidden_loss(&service);
+        night(&service, text, 60);
+        let listed = run(&service.operator, "--home tenants/acme list").stdout;
+        let second = listed
+            .lines()
+            .nth(1)
+            .and_then(|line| line.split(' ').next());
+        let forget = format!(
+            "--home tenants/acme forget {} --yes",
+            second.expect("is listed")
+        );
+        run(&service.operator, &forget).succeeded();
+
+        run(&acme, "sync").exited(if is_lost { 4 } else { 0 }, "the table notes has shrunk");
+        assert_eq!(acme.snapshot_cids().contains(&first), is_lost);
+        night(&service, text, 61);
+        sync(&acme);
+        assert_eq!(acme.snapshot_cids().contains(&first), is_lost);
+    }
 }
 
 #[test]
@@ -78,7 +108,7 @@ fn consent_ends_the_wait_for_a_lost_delivery() {
     let (acme, _) = before_a_hidden_loss(&service);
     move_store(&service.operator, "tenants/acme", "lost");
     night(&service, "bit", 60);
-    sync(&acme);
+    run(&acme, "sync").exited(4, "no longer has: 1");
     run(&acme, "sync --accept-smaller").exited(0, "accepted the gaps");
     night(&service, "bit", 61);
     sync(&acme);

@@ -37,6 +37,8 @@ pub(crate) struct Node {
     lacking: BTreeSet<u64>,
     /// All that has ever arrived. The rules see only the lists of tables.
     arrived: Disk,
+    /// Missing deliveries of which it has the list of tables.
+    lists: Disk,
     /// For each delivery, the index up to which the tenant has accepted its losses.
     accepted: BTreeMap<u64, u64>,
     /// Deliveries and parts of which the node has seen the repair.
@@ -51,6 +53,7 @@ struct Reader<'a> {
     handled: u64,
     disk: &'a Disk,
     arrived: &'a Disk,
+    lists: &'a Disk,
     repaired: &'a mut Vec<(u64, Part)>,
 }
 
@@ -68,6 +71,7 @@ impl Node {
             disk: Disk::new(),
             lacking: BTreeSet::new(),
             arrived: Disk::new(),
+            lists: Disk::new(),
             accepted: BTreeMap::new(),
             repaired: Vec::new(),
             has_very_late: false,
@@ -117,6 +121,7 @@ impl Node {
         let log = self.log.facts.clone();
         let subscription = &self.subscription;
         let told = self.series();
+        let lists = self.lists.len();
         let mut is_complete = true;
         for action in next(
             &log,
@@ -156,6 +161,8 @@ impl Node {
                 let is_open = !is_server || is_damaged || stand_in.is_some_and(may_have);
                 let gap = if is_open { Gap::Open } else { Gap::Closed };
                 self.subscription.arrivals.miss(delivery, gap);
+                self.lists
+                    .extend(source.lists.get(&seq).map(|one| (seq, one.clone())));
             }
             if is_in_turn {
                 self.subscription.handled = self.subscription.handled.max(seq + 1);
@@ -164,7 +171,7 @@ impl Node {
 
         let gaps = self.series().gaps;
         self.has_closed_gap |= gaps.values().any(|gap| *gap == Gap::Closed);
-        if self.series() != told {
+        if self.series() != told || self.lists.len() != lists {
             self.change(|series, reader| series.judge(reader).map(drop));
         }
         let asked = gaps
@@ -238,9 +245,21 @@ impl Node {
             if self.accepted.get(&seq) >= Some(&next.seq) {
                 continue;
             }
+            let data = &self.arrived[&seq].data;
+            let listed = self.lists.get(&next.seq);
+            let hides_loss = listed.is_some_and(|later| data.loses(&later.data, "orders"));
+            require(
+                !hides_loss || self.has_elsewhere(seq, next.seq, "orders"),
+                || {
+                    format!(
+                        "held stays held: the list of {} shows that {seq} had the last orders",
+                        next.seq
+                    )
+                },
+            )?;
+
             match self.arrived.get(&next.seq) {
                 Some(later) => {
-                    let data = &self.arrived[&seq].data;
                     let is_lost = |part: &&str| {
                         data.loses(&later.data, part) && !self.has_elsewhere(seq, next.seq, part)
                     };
@@ -367,6 +386,7 @@ impl Node {
             handled: self.subscription.handled,
             disk: &self.arrived,
             arrived: &self.arrived,
+            lists: &self.lists,
             repaired: &mut Vec::new(),
         };
         let Ok(_) = in_order.judge(&mut reader);
@@ -417,6 +437,7 @@ impl Node {
             handled: self.subscription.handled,
             disk: &self.disk,
             arrived: &self.arrived,
+            lists: &self.lists,
             repaired: &mut self.repaired,
         };
         let Ok(()) = change(series, &mut reader);
@@ -436,7 +457,8 @@ impl Inspector for Reader<'_> {
     }
 
     fn contents(&mut self, seq: u64) -> Result<Option<Rc<Contents>>, Infallible> {
-        Ok(self.arrived.get(&seq).map(|one| one.contents.clone()))
+        let found = self.arrived.get(&seq).or(self.lists.get(&seq));
+        Ok(found.map(|one| one.contents.clone()))
     }
 
     fn answer(&mut self, question: &Question) -> Result<Option<bool>, Infallible> {

@@ -33,6 +33,8 @@ pub(crate) struct Place {
     /// Deliveries that it lists, but cannot send now.
     pub(crate) hidden: BTreeSet<u64>,
     pub(crate) is_down: bool,
+    /// Deliveries of which it has the list of tables, even without their data.
+    pub(crate) lists: Disk,
 }
 
 pub(crate) struct Server {
@@ -152,7 +154,11 @@ impl Server {
         let seq = self.home.log.size();
         let root = inline(&format!("snapshot {}", self.signatures));
         let snapshot = Snapshot::new(root, seq, data, dated_ms, now_ms);
-        self.home.disk.insert(seq, Rc::new(snapshot));
+        let snapshot = Rc::new(snapshot);
+        if !self.policy.thins {
+            self.home.lists.insert(seq, snapshot.clone());
+        }
+        self.home.disk.insert(seq, snapshot);
         let mut subject = vec![root, root, inline(PLAN)];
         if self.policy.thins {
             subject.push(raw_cid(&sha256(b"souverain/frequent/v1\n")));

@@ -4,7 +4,7 @@ use common::{Error, ErrorCode, text::Printable};
 use delivery::{
     DeliveryError, MirrorError, TenantLog,
     format::wire::{Answer, Ask, Refusal},
-    rules::{Delivery, Gap},
+    rules::{Delivery, Gap, Offer, Source},
 };
 
 use super::{
@@ -38,7 +38,7 @@ impl Receiver<'_, '_> {
         if matches!(cause, DeliveryError::Refused(Refusal::Failed))
             && matches!(self.client.ask(Ask::Awaited), Ok(Answer::Wanted(_)))
         {
-            let text = "the server was restored, and sends no delivery until its operator has confirmed that";
+            let text = "the server was restored, and sends no delivery until its operator has confirmed that, and the other nodes have synced";
             let hint = "try again later; if it stays so, tell the operator";
             return Err(Error::failed(text)
                 .with_code(ErrorCode::Busy)
@@ -73,7 +73,13 @@ impl Receiver<'_, '_> {
             sources.gone += 1;
         }
 
-        let gap = if is_promised { Gap::Open } else { gap };
+        // Its list of tables can still show a loss, so the gap stays open until the source has answered.
+        let is_settled = delivery.is_thinned() || !matches!(self.contents(delivery), Offer::Failed);
+        let gap = if is_promised || !is_settled {
+            Gap::Open
+        } else {
+            gap
+        };
         self.subscription.arrivals.miss(delivery, gap);
         Ok(())
     }

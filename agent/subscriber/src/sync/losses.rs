@@ -134,7 +134,7 @@ impl News<'_, '_> {
         for arrival in &self.series.arrivals {
             let own: Vec<_> = found
                 .iter()
-                .filter(|one| one.later == arrival.seq)
+                .filter(|one| previous < Some(one.later) && one.later <= arrival.seq)
                 .collect();
             if self.is_new(arrival.seq) {
                 self.tell_omissions(previous, arrival.seq, &own)?;
@@ -177,7 +177,8 @@ impl News<'_, '_> {
     }
 
     fn is_new(&self, seq: u64) -> bool {
-        self.told.arrival(seq).is_none()
+        let is_same_gap = self.told.gaps.contains_key(&seq) && self.series.gaps.contains_key(&seq);
+        self.told.arrival(seq).is_none() && !is_same_gap
     }
 
     /// Returns true for a loss in a new delivery, and for one that a late delivery has shown.

@@ -165,15 +165,17 @@ impl<I: Inspector> Judge<'_, I> {
         let is_good = is_whole || self.series.accepted.contains(&next.seq);
 
         if let Some(good) = good {
+            let has_hidden_loss = self.spare_across_gaps(good, next)?;
             for (part, lack) in losses(&found) {
                 self.spare(good, next, part);
                 self.report(Some(good.seq), next, lack);
             }
-            if is_good && bad.is_some() {
+            if is_good && (bad.is_some() || has_hidden_loss) {
                 self.end_loss(good, next)?;
             }
         }
         if let Some(bad) = bad {
+            self.spare_across_gaps(bad, next)?;
             self.spare_second_loss(bad, next)?;
         }
 
@@ -231,6 +233,44 @@ impl<I: Inspector> Judge<'_, I> {
             found.halved.clear();
         }
         Ok(found)
+    }
+
+    /// Keeps a delivery for the rows that missing ones have lost, because their lists of tables outlast them. Returns true if there are any.
+    fn spare_across_gaps(&mut self, earlier: &Arrival, next: &Arrival) -> Result<bool, I::Error> {
+        let series = self.series;
+        let mut gaps = series
+            .gaps
+            .range(self.verdict.last.unwrap_or(0)..next.seq)
+            .peekable();
+        if gaps.peek().is_none() || series.covers(earlier.seq, next.seq) {
+            return Ok(false);
+        }
+        let Some(mut before) = self.inspector.contents(earlier.seq)? else {
+            return Ok(false);
+        };
+
+        let known = self.found.len();
+        for (&later, _) in gaps {
+            let Some(now) = self.inspector.contents(later)? else {
+                continue;
+            };
+            let lost = loss(&*before, &*now).lost;
+            for loss in &lost {
+                let part = Part::Table(loss.table.clone());
+                if !self.was_repaired(earlier, &part) {
+                    self.spare(earlier, next, part);
+                }
+                self.found.push(Shortfall {
+                    earlier: Some(earlier.seq),
+                    later,
+                    lack: Lack::Rows(loss.clone()),
+                });
+            }
+            if lost.is_empty() {
+                before = now;
+            }
+        }
+        Ok(self.found.len() > known)
     }
 
     /// Keeps the last good delivery only for what the next good one has not brought back.
