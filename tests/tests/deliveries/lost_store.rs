@@ -88,13 +88,14 @@ fn operator_cannot_hide_a_loss_by_forgetting_its_delivery() {
             .lines()
             .nth(1)
             .and_then(|line| line.split(' ').next());
-        let forget = format!(
-            "--home tenants/acme forget {} --yes",
-            second.expect("is listed")
-        );
+        let second = second.expect("is listed");
+        let forget = format!("--home tenants/acme forget {second} --yes");
         run(&service.operator, &forget).succeeded();
 
-        run(&acme, "sync").exited(if is_lost { 4 } else { 0 }, "the table notes has shrunk");
+        run(&acme, "sync").exited(
+            if is_lost { 4 } else { 0 },
+            &format!("{second}, the table notes has shrunk"),
+        );
         assert_eq!(acme.snapshot_cids().contains(&first), is_lost);
         night(&service, text, 61);
         sync(&acme);

@@ -307,8 +307,9 @@ impl News<'_, '_> {
         Ok(())
     }
 
-    fn root(&self, seq: u64) -> &str {
-        self.series.arrival(seq).map_or("", |one| &one.root)
+    fn root(&self, seq: u64) -> String {
+        let delivery = self.reader.history.delivery(seq);
+        delivery.map(|one| one.root.to_string()).unwrap_or_default()
     }
 }
 

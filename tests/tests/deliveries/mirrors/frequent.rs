@@ -111,7 +111,7 @@ fn rules_wait_for_a_lost_one_behind_a_thinned_one() {
         world.lose_store();
     });
     world.move_mirror("vault", "away");
-    run(&world.acme, "sync").exited(0, "it could have a delivery");
+    run(&world.acme, "sync").exited(4, "it could have a delivery");
     world.move_mirror("away", "vault");
     run(&world.acme, "sync").exited(4, "the table notes has shrunk");
     assert_eq!(notes(&world.acme, &first), "anvil axe");
@@ -150,12 +150,12 @@ fn agent_asks_a_mirror_that_is_added_after_the_history_was_abridged() {
         world.round("adze");
         world.hide_loss()
     });
-    run(&world.acme, "sync").exited(0, "the server no longer has: 3");
+    run(&world.acme, "sync").exited(4, "the server no longer has: 3");
     run(&world.acme, &format!("subscribe --from {vault}")).succeeded();
     let _agent = RunningAgent::start(&world.acme, &[]);
-    wait_until("the loss shows", || {
-        let verdict = &state(&world.acme)["arrivals"]["mirrored"]["verdict"];
-        verdict["spared"][0].is_object().then_some(())
+    wait_until("the gaps are filled", || {
+        let gaps = &state(&world.acme)["arrivals"]["mirrored"]["gaps"];
+        gaps.as_object()?.is_empty().then_some(())
     });
     world.assert_spared(&before_loss);
 }

@@ -211,7 +211,7 @@ fn rules_wait_for_a_missing_delivery_until_it_comes_or_the_tenant_accepts_the_ga
         let (home, joined) = join(&world.acme, &from);
         joined.succeeded();
         home.run_at(time, &["sync"])
-            .exited(0, "could show a loss: 1");
+            .exited(4, "could show a loss: 1");
         run(&home, "forget --keep-last 1 --yes").succeeded();
         assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
         home

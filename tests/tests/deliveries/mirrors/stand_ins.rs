@@ -285,7 +285,7 @@ fn rules_wait_for_a_lost_delivery_that_a_half_copied_or_old_mirror_can_still_get
         let record = world.record("vault", &cids[2]);
         fs::rename(&record, world.path("record")).expect("moves");
         world.write_head(if is_old { &old_head } else { &head });
-        run(&world.acme, "sync").exited(0, &format!("it lacks the delivery {}", cids[2]));
+        run(&world.acme, "sync").exited(4, &format!("it lacks the delivery {}", cids[2]));
 
         fs::rename(world.path("record"), &record).expect("moves");
         world.write_head(&head);
