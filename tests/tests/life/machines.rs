@@ -136,6 +136,7 @@ impl Life {
         self.healthy_day();
         let customer = self.model.customers[position].clone();
         let node = &customer.nodes[0];
+        let known = list(&self.world, node);
         let mirror = self.world.holder.clone();
         let options = self.world.bucket_options();
         self.world
@@ -159,14 +160,10 @@ impl Life {
 
         self.world.run(&node.home, "sync").incomplete();
         let held = list(&self.world, node);
-        let mut held = held
-            .iter()
-            .rev()
-            .map(|cid| restore(&self.world, &node.home, cid));
-        assert!(
-            held.any(|data| data == before_loss),
-            "all of its own: the delivery before the loss stays at the mirror"
-        );
+        let has_orders = |cid: &String| restore(&self.world, &node.home, cid) == before_loss;
+        let spared = held.iter().rposition(has_orders);
+        let spared =
+            spared.expect("all of its own: the delivery before the loss stays at the mirror");
         let status = self.world.run(&node.home, "status");
         assert!(
             status.stderr.contains("lost data of orders"),
@@ -175,6 +172,11 @@ impl Life {
         self.world
             .ok(&node.home, &format!("subscribe --not-from {mirror}"));
         self.world.ok(&node.home, "sync --accept-smaller");
+        // The mirror also fills the gaps from before a replaced home, which only the former key opens.
+        for cid in held[..spared].iter().filter(|cid| !known.contains(cid)) {
+            self.world
+                .ok(&node.home, &format!("forget {cid} --all --yes"));
+        }
         self.healthy_day();
         self.expect_calm(1);
     }
